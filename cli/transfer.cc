@@ -24,7 +24,10 @@ namespace {
 namespace files = std::filesystem;
 
 std::string words_of(const Status& error) {
-    return errc_text(error.code()) + (error.text().empty() ? "" : ": ") + std::string(error.text());
+    const std::string meaning = errc_text(error.code()), text(error.text());
+    if (text.empty() || text.ends_with(meaning) || error.code() >= Errc::not_leader)
+        return error.to_string();
+    return meaning + ": " + text;
 }
 using client::RemoteFs;
 
@@ -125,12 +128,12 @@ public:
                              printable(summed_),
                              size_text(bytes_),
                              sum_.result()));
-            std::printf("%s: %llu files, %s, %s/s, %zu problems\n",
-                        verb_,
-                        static_cast<unsigned long long>(files_),
-                        size_text(bytes_).c_str(),
-                        size_text(speed(time_now())).c_str(),
-                        problems_.size());
+            print(format("{}: {}, {}, {}/s, {}\n",
+                         verb_,
+                         count_text(files_, "file"),
+                         size_text(bytes_),
+                         size_text(speed(time_now())),
+                         count_text(problems_.size(), "problem")));
         }
         return problems_.empty() ? 0 : 1;
     }
@@ -428,14 +431,20 @@ int clone_file(Call& call) {
                          printable(remote).c_str(),
                          printable(words_of(done.snapshot_refusal)).c_str());
         }
+        if (done.incomplete > 0) {
+            fmt::print(stderr,
+                       "lumeofs: warning: like its source, the clone has {}; see lumeofs status\n",
+                       count_text(done.incomplete, "incomplete file"));
+        }
         const Json answer = {{"path", target},
+                             {"incomplete_files", done.incomplete},
                              {"bytes", done.bytes},
                              {"chunks_shared", (done.shared + kChunkSize - 1) / kChunkSize},
                              {"bytes_copied", done.bytes - done.shared}};
         return call.tell({200, answer}, [](const Json& told) {
-            return format("{} chunks shared, {} bytes copied\n",
-                          told["chunks_shared"].number(),
-                          told["bytes_copied"].number());
+            return format("{} shared, {} copied\n",
+                          count_text(told["chunks_shared"].number(), "chunk"),
+                          count_text(told["bytes_copied"].number(), "byte"));
         });
     });
 }

@@ -8,6 +8,9 @@
 namespace lumeofs::cli {
 namespace {
 
+constexpr const char* kIncompleteNote =
+    "incomplete: its writer did not store all data, so it cannot be opened. Replace or delete it\n";
+
 // In the notation of a storage policy.
 std::string layout_text(const Json& chunk) {
     const auto count_role = [copies = chunk["replicas"].items()](std::string_view role) {
@@ -49,13 +52,15 @@ ApiAnswer ask_file(Call& call) {
 std::string verified_text(const Json& file) {
     const size_t found = file["findings"].items().size();
     const uint64_t copies = file["copies"].number(), shards = file["shards"].number();
+    const std::string copies_text = copies == 1 ? "1 copy, " : format("{} copies, ", copies);
+    const std::string note = file["incomplete"].flag() ? kIncompleteNote : "";
     const std::string text = format("{}: {}, {}{}",
                                     printable(file["file_name"].text()),
                                     count_text(file["chunks"].number(), "chunk"),
-                                    copies > 0 || shards == 0 ? format("{} copies, ", copies) : "",
+                                    copies > 0 || shards == 0 ? copies_text : "",
                                     shards > 0 ? count_text(shards, "shard") + ", " : "");
-    if (found == 0) return text + "all good\n";
-    return text + count_text(found, "finding") + "\n" +
+    if (found == 0) return text + (note.empty() ? "all good\n" : note);
+    return text + count_text(found, "finding") + "\n" + note +
            table_text(file["findings"], "CHUNK=chunk NODE=node STATE=state BAD-BLOCKS=bad_blocks");
 }
 
@@ -83,15 +88,16 @@ int repair_chunk(Call& call) {
 
 int show_file(Call& call) {
     return call.tell(ask_file(call), [](const Json& file) {
-        std::string head = format("{}: inode {}, mode {}, {} bytes ({} allocated), links {}{}{}\n",
+        std::string head = format("{}: inode {}, mode {}, {} ({} allocated), links {}{}{}\n",
                                   printable(file["file_name"].text()),
                                   file["inode"].text(),
                                   file["mode"].text(),
-                                  file["file_size"].text(),
+                                  count_text(file["file_size"].number(), "byte"),
                                   size_text(file["allocated_bytes"].number()),
                                   file["nlink"].text(),
                                   file["inline"].flag() ? ", inline" : "",
                                   file["open"].flag() ? ", open" : "");
+        if (file["incomplete"].flag()) head += kIncompleteNote;
         const auto chunks = with_nodes(file["chunks"].items(), "node_id");
         if (chunks.empty()) return head;
         return head + table_text(chunks,
@@ -129,15 +135,17 @@ int verify(Call& call) {
                 findings.push_back(copy.set("chunk", chunk["chunk_id"]));
         }
     }
+    const bool is_incomplete = file.json["incomplete"].flag();
     call.tell({200,
                {{"file_name", file.json["file_name"]},
                 {"chunks", chunks.size()},
                 {"copies", copies},
                 {"shards", shards},
+                {"incomplete", is_incomplete},
                 {"findings", findings}}},
               verified_text);
     const auto mended = [](const Json& copy) { return copy["state"].text() == "repaired"; };
-    return std::ranges::all_of(findings, mended) ? 0 : kExitTrouble;
+    return !is_incomplete && std::ranges::all_of(findings, mended) ? 0 : kExitTrouble;
 }
 
 }  // namespace lumeofs::cli

@@ -59,7 +59,7 @@ struct Author {
 enum class PendingMark : uint8_t {
     ending,    // the next complete commit clears the mark, if there is one
     in_force,  // no commit was requested yet, so a close may return from memory
-    kept,      // data was lost after such a close
+    kept,      // data was lost after such a close, or SetAttrs::data_pending was set
 };
 
 // Unwritten is large on purpose: it is the whole write-back state of a file.

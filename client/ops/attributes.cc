@@ -239,6 +239,7 @@ void Attributes::resize(const Caller& caller,
                 inode->void_data();
                 inode->learn(*answer.reply.attr);
                 inode->held->resized(answer.reply);
+                if (attrs.data_pending) inode->unwritten.mark = PendingMark::kept;
                 attr = inode->shown();
             }
             finish(std::move(attr));

@@ -35,6 +35,23 @@ void Copier::copy(const Caller& caller, const CopyJob& job, const Done<uint64_t>
     });
 }
 
+// The length stays 0, which a leader that ignores `replaces` refuses with Errc::opnotsupp.
+void Copier::replace(const Caller& caller, const CopyJob& job, const StatusDone& done) {
+    wire::CloneT op;
+    op.from = job.from->ino.value;
+    op.to = job.to->ino.value;
+    op.from_offset = job.from_offset;
+    op.replaces = true;
+    op.clear_suid = !caller.keeps_set_id();
+    Caller opener = caller;
+    opener.check = false;
+    names_.change(opener, op, [=, this](const MetaAnswer& answer) {
+        if (answer.status.is_ok()) inodes_.learn(answer.reply);
+        if (!answer.status.is_ok() || !answer.reply.more) return done(answer.status);
+        replace(caller, {job.from, answer.reply.changes, job.to}, done);
+    });
+}
+
 // A guess by the sizes that are known here: the leader decides.
 bool Copier::may_share(const CopyJob& job) const {
     if (job.from_offset % kChunkSize != 0 || job.to_offset % kChunkSize != 0) return false;

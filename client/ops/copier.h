@@ -44,6 +44,8 @@ public:
 
     // Answers the number of bytes; an error only if there are none.
     void copy(const Caller& caller, const CopyJob& job, const Done<uint64_t>& done);
+    // Replaces all contents of the target, resuming at `from_offset`.
+    void replace(const Caller& caller, const CopyJob& job, const StatusDone& done);
     uint64_t bytes_shared() const { return bytes_shared_; }
 
 private:

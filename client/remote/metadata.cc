@@ -77,6 +77,10 @@ Result<uint64_t> RemoteFs::seek_data(HandleId handle, uint64_t offset) {
     return inside_->call<Result<uint64_t>>(&Vfs::lseek, handle, offset, Seek::data);
 }
 
+Result<StatFs> RemoteFs::statfs(InodeId directory) {
+    return inside_->call<Result<StatFs>>(&Vfs::statfs, directory);
+}
+
 Status RemoteFs::sync() { return inside_->call<Status>(&Vfs::sync_all); }
 
 }  // namespace lumeofs::client

@@ -39,7 +39,7 @@ public:
     // Made or emptied, for writing.
     Result<HandleId> create(const std::string& path, uint32_t mode);
     // Stores what `fill` writes, about `size` bytes. `path` changes only after all of it is
-    // durable. An existing file keeps its owner, attributes and other names.
+    // durable. An existing file keeps its owner, attributes and other names (see upload.cc).
     Status upload(const std::string& path,
                   uint32_t mode,
                   uint64_t size,
@@ -56,6 +56,7 @@ public:
         // An error: the source changed meanwhile, and this is why no snapshot could be used. The
         // clone may then mix older and newer data.
         Status snapshot_refusal = {};
+        uint64_t incomplete = 0;  // files of a tree; their clones are incomplete too
     };
     Result<Cloned> clone(const std::string& source, const std::string& path);
     // The same of a directory and all below it, as of one moment; for root only (tree_clone.cc).
@@ -79,6 +80,7 @@ public:
     Status set_xattr(InodeId ino, const std::string& name, View value);
     Status remove_xattr(InodeId ino, const std::string& name);
     Result<uint64_t> seek_data(HandleId handle, uint64_t offset);  // Errc::nxio: none follows
+    Result<StatFs> statfs(InodeId directory);
     Status sync();
 
 private:

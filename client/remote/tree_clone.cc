@@ -24,7 +24,7 @@ public:
     Status copy(const Attr& from, InodeId dir, const std::string& name);
     Status remove(InodeId dir, const std::string& name);
 
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, incomplete = 0;
 
 private:
     Result<Attr> make_like(const Attr& from, InodeId dir, const std::string& name);
@@ -40,7 +40,7 @@ private:
 };
 
 Status RemoteFs::TreeClone::copy_data(InodeId from, HandleId to) {
-    LFS_ASSIGN(const Opened source, fs_.open(from));
+    LFS_ASSIGN(const Opened source, call<Result<Opened>>(&Vfs::open, from, OpenMode::kAsStored));
     Result<uint64_t> step = uint64_t{1};
     for (uint64_t at = 0; at < source.attr.size && step && *step != 0; at += step ? *step : 0)
         step = call<Result<uint64_t>>(
@@ -77,6 +77,11 @@ Status RemoteFs::TreeClone::copy_attributes(const Attr& from, InodeId to) {
     if (!S_ISLNK(from.mode)) rest.mode = from.mode;
     rest.atime = from.atime;
     rest.mtime = from.mtime;
+    if ((from.flags & InodeFlags::kDataPending) != 0) {
+        rest.size = from.size;
+        rest.data_pending = true;
+        ++incomplete;
+    }
     LFS_TRY(call<Result<Attr>>(&Vfs::setattr, to, HandleId{}, owner).status());
     LFS_ASSIGN(const Bytes names, call<Result<Bytes>>(&Vfs::listxattr, from.ino));
     for (size_t at = 0; at < names.size();) {
@@ -144,7 +149,7 @@ Result<RemoteFs::Cloned> RemoteFs::clone_tree(const Attr& from, const std::strin
     if (!status.is_ok()) ignore(work.remove(above.ino, hidden), "the first error says more");
     const Status removed = in.remove_snapshot(snapshot);
     LFS_TRY(status.is_ok() ? removed : status.with_context(path));
-    return Cloned{work.bytes, in.bytes_shared() - shared};
+    return Cloned{work.bytes, in.bytes_shared() - shared, {}, work.incomplete};
 }
 
 }  // namespace lumeofs::client

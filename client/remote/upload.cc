@@ -2,9 +2,11 @@
 // RemoteFs::upload(). The data is staged in an unnamed file, which a failure or a kill discards.
 //
 // The staged file then gets the attributes of an existing target and is renamed over it. If that
-// would lose a hard link or an attribute, the target shares the staged chunks instead. That can
-// take several steps, so a clone of the old contents is kept to undo them.
+// would lose a hard link or an attribute, the target takes over the staged contents instead.
 // If nothing can be staged, the target is rewritten in place, and a local copy undoes an error.
+//
+// From cluster format 3 on, the target has at every moment its old contents, its new contents, or
+// InodeFlags::kDataPending, with which it cannot be opened.
 #include <fmt/format.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -70,8 +72,9 @@ private:
         return now.size;
     }
 
-    Status resize(const Opened& file, uint64_t size) {
+    Status resize(const Opened& file, uint64_t size, bool data_pending = false) {
         SetAttrs change;
+        change.data_pending = data_pending;
         change.size = size;
         return in_.call<Result<Attr>>(&Vfs::setattr, file.attr.ino, file.handle, change).status();
     }
@@ -85,7 +88,7 @@ private:
     Result<std::optional<Opened>> stage_for(const Attr& old, uint64_t size) {
         stage_ = parent_.ino;
         for (std::string path = directory_;;) {
-            LFS_ASSIGN(const StatFs room, in_.call<Result<StatFs>>(&Vfs::statfs, stage_));
+            LFS_ASSIGN(const StatFs room, fs_.statfs(stage_));
             const uint64_t free = room.free_bytes + room.trash_bytes;
             // If not even one version fits, the writes report why.
             if (size <= free || size > free + old.size) {
@@ -104,6 +107,7 @@ private:
         LFS_ASSIGN(
             const Opened target,
             keep_open(in_.call<Result<Opened>>(&Vfs::open, old.ino, kWrite | OpenMode::kAsStored)));
+        was_incomplete_ = (old.flags & InodeFlags::kDataPending) != 0;
         LFS_ASSIGN(const std::optional<Opened> place, stage_for(old, size));
         if (!place) return rewrite_in_place(target, fill);
         const Opened& staged = *place;
@@ -178,8 +182,14 @@ private:
         return saved;
     }
 
-    // A file that cannot be read, or is damaged, is still replaced.
     Status overwrite(const Opened& target, const Opened& staged) {
+        const auto replaced =
+            in_.call<Status>(&Vfs::replace_contents, staged.handle, target.handle);
+        return replaced.code() == Errc::opnotsupp ? overwrite_in_steps(target, staged) : replaced;
+    }
+
+    // Before cluster format 3. A clone of the old contents undoes an error, if they can be read.
+    Status overwrite_in_steps(const Opened& target, const Opened& staged) {
         const Result<Opened> saved = save_contents(target.attr.ino);
         Status copied = copy_contents(staged, target, has_same_policy_);
         if (copied.is_ok()) return copied;
@@ -191,13 +201,15 @@ private:
     }
 
     void restore_time(const Opened& target) {
+        if (was_incomplete_) return;  // a new mtime would clear the mark
         SetAttrs times;
         times.mtime = target.attr.mtime;
         ignore(fs_.set_attributes(target.attr.ino, times), "only the owner may set it");
     }
 
     Status save_locally(InodeId file, int local) {
-        LFS_ASSIGN(const Opened old, keep_open(fs_.open(file)));
+        LFS_ASSIGN(const Opened old,
+                   keep_open(in_.call<Result<Opened>>(&Vfs::open, file, OpenMode::kAsStored)));
         for (uint64_t at = 0;;) {
             LFS_ASSIGN(const ReadData data, fs_.read(old.handle, at, kPieceBytes));
             if (data.size == 0) return ok_status();
@@ -220,10 +232,14 @@ private:
         }
     }
 
-    Status rewrite(const Opened& target, const std::function<Status(HandleId)>& fill) {
-        LFS_TRY(resize(target, 0));
+    Status rewrite(const Opened& target,
+                   const std::function<Status(HandleId)>& fill,
+                   bool stays_incomplete = false) {
+        LFS_TRY(resize(target, 0, true));
         const Status filled = fill(target.handle), synced = sync(target);
-        return filled.is_ok() ? synced : filled;
+        LFS_TRY(filled.is_ok() ? synced : filled);
+        LFS_ASSIGN(const uint64_t size, size_of(target));
+        return resize(target, size, stays_incomplete);
     }
 
     // The local copy has a name, so that it survives a kill.
@@ -237,8 +253,8 @@ private:
         if (!status.is_ok()) {
             status = status.with_context("cannot save the old version as " + copy);
         } else if (status = rewrite(target, fill); !status.is_ok()) {
-            is_needed =
-                !rewrite(target, [&](HandleId to) { return write_from(local, to); }).is_ok();
+            const auto restore = [&](HandleId to) { return write_from(local, to); };
+            is_needed = !rewrite(target, restore, was_incomplete_).is_ok();
             if (!is_needed) restore_time(target);
         }
         if (local >= 0) ::close(local);
@@ -254,6 +270,7 @@ private:
     std::vector<HandleId> handles_;
     InodeId stage_;  // the directory of the staged file
     bool has_same_policy_ = true;
+    bool was_incomplete_ = false;
 };
 
 Status RemoteFs::upload(const std::string& path,

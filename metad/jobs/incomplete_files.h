@@ -27,12 +27,12 @@ public:
 
     void tick() override;
     WriterFacts::Files facts() const;
+    bool is_incomplete(InodeId ino) const;
 
 private:
     enum class Pass : uint8_t { none, slow, fast };
     void scan_page(InodeId below);
     void drop_resolved();
-    bool is_incomplete(InodeId ino) const;
     bool has_writer(InodeId ino) const;
 
     Leader& leader_;

@@ -6,6 +6,9 @@
 // times that `from` has in `snapshot`. Chunks are shared whatever the policies and byte quotas are.
 // A large inode takes several commands: while a reply has `more`, its `changes` is the next
 // `from_offset`. Only pieces that differ change, and the file is valid after each command.
+//
+// From format 3 on a client's Clone with `replaces` does the same for the data alone. Between its
+// commands the target has InodeFlags::kDataPending, so nobody opens a mix of both versions.
 // single-thread: the metad loop.
 #pragma once
 
@@ -15,5 +18,10 @@ namespace lumeofs::metad {
 
 bool is_rollback_step(Tables& t, const wire::MutationT& mutation);
 Reply revert_inode(OpContext& ctx, const wire::CloneT& op);
+// Returns the next `from_offset`, if any. The caller checks the request, and saves `to`.
+std::optional<uint64_t> replace_contents(OpContext& ctx,
+                                         const wire::CloneT& op,
+                                         const InodeRow& from,
+                                         InodeRow& to);
 
 }  // namespace lumeofs::metad

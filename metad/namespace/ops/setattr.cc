@@ -201,6 +201,8 @@ static Reply setattr(OpContext& ctx, const wire::SetAttrT& op) {
     if (has(op, Bits::mtime_now)) row.mtime = FileTime::of(ctx.now_ns);
     if (has(op, Bits::size) || has(op, Bits::mtime) || has(op, Bits::mtime_now))
         row.flags &= ~InodeFlags::kMayLackData;
+    if (op.data_pending && has(op, Bits::size) && ctx.t.format().has(Feature::content_replacement))
+        row.flags |= InodeFlags::kDataPending;
     if (has(op, Bits::flags)) row.flags = (row.flags & ~InodeFlags::kOfChattr) | op.flags;
     if (ctx.caller.recovers && row.is_regular() && !row.is_inline &&
         ctx.t.format().has(Feature::recovery_copies))

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`lumeofs upload` over an existing file leaves the old or the new version."""
+"""`lumeofs upload` over an existing file never leaves a readable part of it."""
 import os
+import subprocess
 
-from lab import sh
+from lab import sh, until
 
 NOBODY = "setpriv --reuid 65534 --regid 65534 --clear-groups user/lumeofs"
 AS_USER = "--key configs/user.key --metads 10.77.0.1:9101"
@@ -54,15 +55,33 @@ def errors_keep_the_old_version():
     sh(f"{old}; {inside.replace('spool', 'absent')} fits /f", "cannot save the old version", 1)
     sh(f"{old}; {inside} fits /f; cmp fits mnt/open/small/f; {inside} old /f; rmdir spool")
 
-    # With another policy the data is copied, and its first megabyte fits.
+    # Neither another policy nor a target that cannot be read puts the old version at risk.
     mapped = "lumeofs upload --key configs/mapped.key"
     sh(f"lumeofs policy set /open/small ec:2+1; {mapped} holey /open/small/f", "(?i)quota", 1)
-    sh(f"{old}; chmod 622 mnt/open/small/f; {mapped} holey /open/small/f", "partly overwritten", 1)
-    sh(old, status=1)
-    sh(f"cp old mnt/open/small/f; {mapped} fits /open/small/f; cmp fits mnt/open/small/f")
+    sh(f"{old}; chmod 622 mnt/open/small/f; {mapped} holey /open/small/f", "(?i)quota", 1)
+    sh(f"{old}; {mapped} fits /open/small/f; cmp fits mnt/open/small/f")
     sh("ls -A mnt/open/small", r"\Af\n\Z")
     # This key can write in no directory above the file.
     sh(f"install -m 666 old mnt/shared; {mapped} new /shared; cmp new mnt/shared")
 
 
-PARTS = (replaces_by_rename, keeps_other_names_and_owners, errors_keep_the_old_version)
+def a_killed_rewrite_cannot_be_opened():
+    prepare()
+    sh("""mkdir mnt/cut; install -m 666 old mnt/cut/f; cp tiny mnt/cut/whole
+          head -c 40M /dev/urandom >slow; umask 077
+          lumeofs token create --name cut --as 7:7 >configs/cut.key
+          tc qdisc add dev host2 root tbf rate 40mbit burst 64k latency 50ms""")
+    upload = "TMPDIR=. exec lumeofs upload --key configs/cut.key"
+    with subprocess.Popen(["bash", "-c", f"{upload} slow /cut/f"]) as killed:
+        until(lambda: sh("lumeofs file info /cut/f", r" 0 bytes .*\nINDEX"))
+        killed.kill()
+    sh("tc qdisc del dev host2 root; cmp old lumeofs-upload-*; cat mnt/cut/f", "Input/output", 1)
+    until(lambda: sh("lumeofs file info /cut/f", "^incomplete"))
+    sh("lumeofs verify /cut/f", "incomplete", 1)
+    sh("lumeofs clone -r /cut /cut2; cmp tiny mnt/cut2/whole", "has 1 incomplete file;")
+    sh("cat mnt/cut2/f", "Input/output", 1)
+    sh(f"({upload} new /cut/f); cmp new mnt/cut/f; rm -r mnt/cut2", "upload: 1 file,")
+
+
+PARTS = (replaces_by_rename, keeps_other_names_and_owners, errors_keep_the_old_version,
+         a_killed_rewrite_cannot_be_opened)

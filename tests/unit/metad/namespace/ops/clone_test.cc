@@ -30,6 +30,47 @@ TEST_CASE("clone: a long file goes in bounded commands, also over another long o
     CHECK(m.sm->totals().chunks == 701);
 }
 
+TEST_CASE("clone: a replacement is whole or marked after each command") {
+    Cluster m;
+    const uint64_t to = m.big_file(kRoot, "to", 3 * kChunkSize), small = m.file(kRoot, "small");
+    REQUIRE(m.write_inline(small, 0, "bytes").errc == 0);
+    const uint64_t huge = m.big_file(kRoot, "huge", 300 * kChunkSize + 5);
+    const auto replace = [&](uint64_t from, uint64_t offset) {
+        wire::CloneT op = clone_of(from, to, offset);
+        op.replaces = true;
+        op.length = 0;
+        return m.mutate(op);
+    };
+    CHECK_ERRC(replace(huge, 0), opnotsupp);
+    wire::ApplyDirectiveT raise;
+    raise.kind = wire::DirectiveKind::format;
+    raise.amount = first_format_with(Feature::content_replacement);
+    REQUIRE(m.command(raise).errc == 0);
+    for (const uint64_t from :
+         {small, huge, m.big_file(kRoot, "usual", kMiB), m.file(kRoot, "empty"), small}) {
+        wire::MetaReplyT reply;
+        bool was_marked = false;
+        do {
+            reply = replace(from, reply.changes);
+            REQUIRE(reply.errc == 0);
+            const bool is_marked = (m.attr(to).flags & InodeFlags::kDataPending) != 0;
+            CHECK(is_marked == (reply.more && reply.changes > 0));
+            CHECK(m.sm->check_invariants() == std::vector<std::string>());
+            was_marked |= is_marked;
+        } while (reply.more);
+        CHECK(was_marked == (from == huge));
+        CHECK(m.attr(to).size == m.attr(from).size);
+    }
+    CHECK_ERRC(replace(to, 0), inval);
+    CHECK_ERRC(replace(huge, 1), inval);
+    CHECK_ERRC(replace(huge, 301 * kChunkSize), inval);
+    CHECK_ERRC(replace(huge, kChunkSize), stale);
+    CHECK(m.data(to) == "bytes");
+    m.caller.check = true;
+    m.caller.uid = 5;
+    CHECK_ERRC(replace(huge, 0), acces);
+}
+
 TEST_CASE("clone: what cannot be shared is refused, and changes nothing") {
     Cluster m;
     const uint64_t from = m.big_file(kRoot, "from", kMiB), to = m.file(kRoot, "to");
