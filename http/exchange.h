@@ -39,8 +39,8 @@ public:
     virtual ~Exchange() = default;
     // A reply that need not wait for the body.
     virtual std::optional<Reply> begin() { return std::nullopt; }
-    // False: too much. The connection ends.
-    virtual bool take(View body) = 0;
+    // No reply can be sent in the middle of a body, so an unwanted rest is discarded.
+    virtual void take(View body) = 0;
     virtual Reply finish() = 0;
 };
 

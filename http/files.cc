@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <ctime>
@@ -21,6 +22,14 @@ ApiAnswer file_error(const std::string& path, const Status& status) {
     if (status.code() == Errc::unavailable)
         return api_error(503, "no_leader", status.text(), "lumeofs status");
     if (status.code() == Errc::again) return api_error(status);
+    if (status.code() == Errc::acces) {
+        return api_error(403,
+                         "forbidden",
+                         fmt::format("{}: Permission denied for the daemon's user (uid {}), as "
+                                     "whom HTTP requests access files",
+                                     path,
+                                     geteuid()));
+    }
     return api_error(Status(status.code(), path + ": " + errc_text(status.code())));
 }
 
@@ -149,7 +158,7 @@ Result<Reply> remove_if(client::RemoteFs& fs,
 class Bodiless final : public Exchange {
 public:
     explicit Bodiless(std::function<Reply()> answer) : answer_(std::move(answer)) {}
-    bool take(View) override { return true; }
+    void take(View) override {}
     Reply finish() override { return answer_(); }
 
 private:
@@ -158,11 +167,12 @@ private:
 
 class Upload final : public Exchange {
 public:
-    Upload(Files& files, std::string volume, std::string path, Conditions conditions)
+    Upload(Files& files, std::string volume, std::string path, const Header& header)
         : files_(files),
           volume_(std::move(volume)),
           path_(std::move(path)),
-          conditions_(std::move(conditions)) {}
+          conditions_(header),
+          announced_(parse_number(header("Content-Length")).value_or(0)) {}
     ~Upload() override {
         if (handle_ != 0) use_.fs->close(handle_);
         if (!hidden_.empty()) ignore(use_.fs->remove(hidden_), "its name says what it is");
@@ -172,8 +182,7 @@ public:
         status_ = create();
         return status_.is_ok() ? std::nullopt : std::optional<Reply>(refusal());
     }
-    // After an error the rest is read all the same: only then can a reply be sent.
-    bool take(View body) override {
+    void take(View body) override {
         while (!body.empty() && status_.is_ok()) {
             if (piece_.empty()) piece_ = Buffer::allocate(kPiece);
             const size_t count = std::min(body.size(), kPiece - filled_);
@@ -182,7 +191,6 @@ public:
             body = body.subspan(count);
             if (filled_ == kPiece) status_ = write_piece();
         }
-        return true;
     }
     Reply finish() override {
         if (status_.is_ok()) status_ = put_in_place();
@@ -203,6 +211,18 @@ private:
         const Conditions::Verdict verdict = conditions_.evaluate(validators_of(old), false);
         return verdict == Conditions::Verdict::proceed ? ok_status() : Status(Errc::canceled);
     }
+    // Refuses a large body before it is sent. The capacity is 0 while too few chunkds are known.
+    Status check_room(InodeId directory) const {
+        if (announced_ <= kChunkSize) return ok_status();
+        // The directory's room may be that of a soft quota, so the cluster's counts too.
+        for (const InodeId place : {directory, InodeId{}}) {
+            const Result<client::StatFs> room = use_.fs->statfs(place);
+            if (!room || room->total_bytes == 0 ||
+                announced_ <= room->free_bytes + room->trash_bytes)
+                return ok_status();
+        }
+        return Status(Errc::nospc);
+    }
     Status create() {
         LFS_ASSIGN(use_, files_.use(volume_));
         const auto old = use_.fs->find(path_);
@@ -212,6 +232,7 @@ private:
         LFS_ASSIGN(const client::Attr above, use_.fs->find(directory));
         // The hidden file could be neither renamed nor removed.
         if ((above.flags & InodeFlags::kProtected) != 0) return Status(Errc::perm);
+        LFS_TRY(check_room(above.ino));
         const std::string hidden =
             fmt::format("{}/.lumeofs-upload-{:016x}", directory, system_random());
         // The mode of a file with an ACL has the mask where its group's rights would be.
@@ -240,6 +261,7 @@ private:
     const std::string volume_;
     const std::string path_;
     const Conditions conditions_;
+    const uint64_t announced_;
     Validators stored_;
     Files::Use use_;
     std::string hidden_;
@@ -287,7 +309,7 @@ std::unique_ptr<Exchange> Files::exchange(const ApiRequest& request,
     const std::string path = request.path.substr(std::string_view("/files").size());
     const std::string volume = request.arguments["volume"].text();
     if (request.method == "PUT" && header("Content-Range").empty())
-        return std::make_unique<Upload>(*this, volume, path, Conditions(header));
+        return std::make_unique<Upload>(*this, volume, path, header);
     const auto answer = [=, this]() -> Result<Reply> {
         if (request.method == "PUT")
             return Reply(

@@ -20,11 +20,14 @@ public:
 
     std::optional<Reply> begin() override {
         if (announced_ <= kMaxArgumentBytes) return std::nullopt;
-        return api_error(
-            413, "too_large", "the request body is limited to " + size_text(kMaxArgumentBytes));
+        return too_large();
     }
-    bool take(View body) override { return (body_ += as_text(body)).size() <= kMaxArgumentBytes; }
+    // Stragglers ends a body that does not end by itself.
+    void take(View body) override {
+        if (body_.size() <= kMaxArgumentBytes) body_ += as_text(body);
+    }
     Reply finish() override {
+        if (body_.size() > kMaxArgumentBytes) return too_large();
         const Json fields = Json::parse(body_);
         if (!body_.empty() && !fields.is_object()) {
             return api_error(
@@ -35,6 +38,11 @@ public:
     }
 
 private:
+    static ApiAnswer too_large() {
+        return api_error(
+            413, "too_large", "the request body is limited to " + size_text(kMaxArgumentBytes));
+    }
+
     Forward& forward_;
     ApiRequest request_;
     const std::string uri_;

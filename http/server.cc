@@ -183,7 +183,8 @@ MHD_Result on_request(void* server,
         stragglers_of(server).forget(socket_of(connection));
         return send_reply(connection, visit.exchange->finish());
     }
-    return visit.exchange->take(as_view({body, std::exchange(*size, 0)})) ? MHD_YES : MHD_NO;
+    visit.exchange->take(as_view({body, std::exchange(*size, 0)}));
+    return MHD_YES;
 }
 
 void* on_uri(void*, const char* uri, MHD_Connection*) {
@@ -218,6 +219,8 @@ bool Server::serve(int socket, const auth::Certificate* tls) {
         return own.tls ? MHD_OptionItem{option, 0, ((*own.tls).*pem).data()}
                        : MHD_OptionItem{MHD_OPTION_END, 0, nullptr};
     };
+    // GnuTLS also allows TLS 1.0 and 1.1 by default, which RFC 8996 forbids.
+    char priorities[] = "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2";
     const MHD_OptionItem options[] = {
         {MHD_OPTION_LISTEN_SOCKET, own.copy, nullptr},
         {MHD_OPTION_CONNECTION_LIMIT, 256, nullptr},
@@ -229,6 +232,7 @@ bool Server::serve(int socket, const auth::Certificate* tls) {
         {MHD_OPTION_NOTIFY_CONNECTION, reinterpret_cast<intptr_t>(on_connection), this},
         text(MHD_OPTION_HTTPS_MEM_CERT, &auth::Certificate::certificate),
         text(MHD_OPTION_HTTPS_MEM_KEY, &auth::Certificate::key),
+        {MHD_OPTION_HTTPS_PRIORITIES, 0, priorities},  // without TLS, the list has ended above
         {MHD_OPTION_END, 0, nullptr},
     };
     const unsigned flags = MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION |
