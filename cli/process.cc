@@ -202,22 +202,27 @@ bool write_whole_file(const std::string& path, const std::string& text) {
     return good && std::rename(fresh.c_str(), path.c_str()) == 0;
 }
 
-Result<std::string> read_whole_file(const std::string& path) {
+Result<std::string> read_whole_file(const std::string& path, size_t size_max) {
     FILE* file = std::fopen(path.c_str(), "re");
     if (!file) return failed(path, errno);
     std::string text;
     char piece[65'536];
     size_t count = 0;
-    while ((count = std::fread(piece, 1, sizeof piece, file)) > 0) text.append(piece, count);
+    while (text.size() <= size_max && (count = std::fread(piece, 1, sizeof piece, file)) > 0)
+        text.append(piece, count);
     const bool bad = std::ferror(file) != 0;
     std::fclose(file);
     if (bad) return Status(Errc::io, "cannot read " + path);
+    if (text.size() > size_max)
+        return Status(Errc::inval, path + " has more than " + std::to_string(size_max) + " bytes");
     return text;
 }
 
 std::string argument_or_input(const std::string& argument) {
     if (argument != "-") return std::string(trim(argument));
-    for (char line[4096]; std::fgets(line, sizeof line, stdin) != nullptr;) {
+    constexpr int kLinesMax = 1'000;
+    char line[4096];
+    for (int i = 0; i < kLinesMax && std::fgets(line, sizeof line, stdin) != nullptr; ++i) {
         if (const auto content = content_lines(line); !content.empty()) return content[0];
     }
     return "";

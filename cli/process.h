@@ -48,7 +48,7 @@ void look_again_later(Nanos pause = 20 * kMillisecond);
 // Directory of the running executable, "" if unknown.
 std::string own_directory();
 bool write_whole_file(const std::string& path, const std::string& text);  // by rename
-Result<std::string> read_whole_file(const std::string& path);
+Result<std::string> read_whole_file(const std::string& path, size_t size_max = SIZE_MAX);
 // The trimmed argument or, for "-", the first line of standard input that is not a comment.
 std::string argument_or_input(const std::string& argument);
 Status make_directories(const std::string& path);

@@ -6,6 +6,20 @@
 
 namespace lumeofs::cli {
 
+namespace {
+
+// In a spelling that `config set` accepts.
+std::string value_with_unit(const Json& setting) {
+    const std::string value = setting["value"].text(), unit = setting["unit"].text();
+    if (unit == "percent") return value + "%";
+    if (unit == "milliseconds") return value + " ms";
+    if (unit == "megabytes per second") return value + " MB/s";
+    if (unit == "days") return count_text(setting["value"].number(), "day");
+    return unit.empty() ? value : value + " " + unit;
+}
+
+}  // namespace
+
 int show_config(Call& call) {
     const ApiAnswer all = call.ask("GET /cluster/config");
     const std::string key = call["setting"].text();
@@ -24,7 +38,7 @@ int show_config(Call& call) {
         Rows rows = {{"KEY", "VALUE", "FROM"}};
         std::string notes;
         for (const std::string& name : config.keys()) {
-            rows.push_back({name, config[name]["value"].text(), config[name]["from"].text()});
+            rows.push_back({name, value_with_unit(config[name]), config[name]["from"].text()});
             if (!config[name]["note"].is_null())
                 notes += format("{}: {}\n", name, printable(config[name]["note"].text()));
         }

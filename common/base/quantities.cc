@@ -260,8 +260,23 @@ Result<uint64_t> parse_duration_in(std::string_view text, Nanos unit) {
     return static_cast<uint64_t>(time / unit);
 }
 
+Result<uint64_t> parse_in_unit(std::string_view text, std::string_view unit) {
+    if (unit == "bytes") return parse_size(text);
+    if (unit == "milliseconds") return parse_duration_in(text, kMillisecond);
+    if (unit == "days") return parse_duration_in(text, kDay);
+    std::string_view number = trim(text);
+    if (unit == "percent" && number.ends_with('%')) number.remove_suffix(1);
+    if (const auto bare = parse_number(trim(number))) return *bare;
+    if (unit != "megabytes per second") return Status(Errc::inval);
+    LFS_ASSIGN(const uint64_t rate, parse_rate(text));
+    // No rate in MiB/s would be exact, so it is rounded, but never to 0, which has its own meaning.
+    if (rate != 0 && rate < kMegabyte)
+        return naming<uint64_t>("rate", text, invalid("it is less than 1 MB/s"));
+    return rate / kMegabyte + (rate % kMegabyte >= kMegabyte / 2 ? 1 : 0);
+}
+
 std::string cause_of(const Status& status) {
-    return status.is_ok() ? "" : fmt::format(" ({})", status.text());
+    return status.text().empty() ? "" : fmt::format(" ({})", status.text());
 }
 
 }  // namespace lumeofs

@@ -28,6 +28,9 @@ bool looks_like_date(std::string_view text);
 // For settings that count in `unit`: a bare number, or a quantity that is a multiple of the unit.
 Result<uint64_t> parse_size_in(std::string_view text, uint64_t unit);
 Result<uint64_t> parse_duration_in(std::string_view text, Nanos unit);
+// The same for a unit that is given by name, such as "percent" or "megabytes per second".
+// Any other unit takes only a whole number.
+Result<uint64_t> parse_in_unit(std::string_view text, std::string_view unit);
 
 // " (the error's text)", to follow a caller's own message; empty if there is no error.
 std::string cause_of(const Status& status);

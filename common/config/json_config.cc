@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cctype>
 #include <deque>
 #include <nlohmann/json.hpp>
 #include <numeric>
@@ -100,11 +101,7 @@ std::string whole_number(std::string_view unit, uint64_t low, uint64_t high) {
 std::optional<Result<uint64_t>> count_of(const Json& value, std::string_view unit) {
     if (value.is_number_unsigned()) return value.get<uint64_t>();
     if (!value.is_string()) return std::nullopt;
-    const auto& text = value.get_ref<const std::string&>();
-    if (unit == "bytes") return parse_size(text);
-    if (unit == "milliseconds") return parse_duration_in(text, kMillisecond);
-    if (unit == "days") return parse_duration_in(text, kDay);
-    return std::nullopt;
+    return parse_in_unit(value.get_ref<const std::string&>(), unit);
 }
 
 }  // namespace
@@ -227,9 +224,12 @@ std::string JsonConfig::choice(std::string_view key,
                                std::initializer_list<std::string_view> allowed) {
     const Json* value = node_->ask(key);
     if (value == nullptr) return fallback;
+    const std::string given = value->is_string() ? value->get<std::string>() : "";
+    const auto lower = [](unsigned char c) { return std::tolower(c); };
     std::string list;
     for (std::string_view one : allowed) {
-        if (value->is_string() && value->get<std::string>() == one) return std::string(one);
+        if (value->is_string() && std::ranges::equal(given, one, {}, lower, lower))
+            return std::string(one);
         if (!list.empty()) list += ", ";
         list += fmt::format("\"{}\"", one);
     }

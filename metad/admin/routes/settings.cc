@@ -78,7 +78,10 @@ Json describe_setting(Office& at, const Facts& facts, const SettingSpec& spec) {
         notes.push_back(note);
     const bool is_common = is_set || setting::counts_replicas(spec);
     for (const auto& [name, account] : accounts) {
-        if (is_common && !account["file"].is_null() && account["file"].number() != target)
+        // `lumeofs join` writes the defaults, so nobody has chosen those.
+        const bool is_chosen =
+            !account["file"].is_null() && account["file"].number() != spec.fallback;
+        if (is_common && is_chosen && account["file"].number() != target)
             overridden.push_back(fmt::format("{} on {}", account["file"].text(), name));
         if (!is_common && name != source && next_of(account) != target)
             different.push_back(fmt::format("{} on {}", next_of(account), name));
@@ -101,6 +104,7 @@ Json describe_setting(Office& at, const Facts& facts, const SettingSpec& spec) {
     Json out = {{"value", value},
                 {"from", is_set ? "lumeofs config set" : from},
                 {"live", spec.effect == SettingSpec::live},
+                {"unit", spec.unit},
                 {"target", target},
                 {"is_set", is_set},
                 {"note", Json::unless_empty(fmt::format("{}", fmt::join(notes, "; ")))}};
@@ -127,13 +131,7 @@ Result<SettingSpec> find_setting(const std::string& key) {
 Result<uint64_t> parse_setting(const SettingSpec& spec, const Json& given) {
     if (given.is_null()) return Status(Errc::inval, "value is required");
     const std::string text = given.text();
-    const auto parse = [&]() -> Result<uint64_t> {
-        if (spec.unit == "bytes") return parse_size(text);
-        if (spec.unit == "milliseconds") return parse_duration_in(text, kMillisecond);
-        if (spec.unit == "days") return parse_duration_in(text, kDay);
-        return parse_number(text).value_or(UINT64_MAX);
-    };
-    const Result<uint64_t> value = parse();
+    const Result<uint64_t> value = parse_in_unit(text, spec.unit);
     if (value && *value >= spec.low && *value <= spec.high) return *value;
     return Status(Errc::inval,
                   fmt::format("{} must be a whole number{}{} from {} to {}, not '{}'{}",

@@ -140,3 +140,21 @@ TEST_CASE("rule values are translated, because the grammar of the Raft log never
     CHECK(!parse_span("1w"));
     CHECK(!parse_policy("ec:4+2,cold=1h30m"));
 }
+
+TEST_CASE("a setting accepts its own unit") {
+    constexpr std::string_view kRate = "megabytes per second";
+    Prng random(1);
+    for (int i = 0; i < 200; ++i) {
+        const uint64_t value = random.next() % 100'000;
+        const std::string digits = std::to_string(value);
+        for (const char* unit : {"", "M", "MB/s", " MB/s", "000kB/s"})
+            CHECK(parse_in_unit(digits + unit, kRate).value() == value);
+        for (const char* unit : {"", "%", " % "})
+            CHECK(parse_in_unit(digits + unit, "percent").value() == value);
+        CHECK(!parse_in_unit(digits + "%", ""));
+    }
+    CHECK(parse_in_unit("100MiB/s", kRate).value() == 105);
+    for (const char* text : {"100kB/s", "50Mb/s", "50Mbps", "10%", "1.5", ""})
+        CHECK(!parse_in_unit(text, kRate));
+    for (const char* text : {"%", "0.1", "10%%", "-1%"}) CHECK(!parse_in_unit(text, "percent"));
+}
