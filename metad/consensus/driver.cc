@@ -513,6 +513,10 @@ Status RaftDriver::check_life(const Sender& sender) {
         Status status = is_older && options_.on_put_back ? options_.on_put_back() : Status();
         if (status.is_ok()) status = become_another();
         if (!status.is_ok()) fail(status);
+        if (!is_older) {
+            group_.note_taken_out();
+            return Status(Errc::fenced, "this metad was removed from the group: stop it");
+        }
         return Status(Errc::fenced,
                       fmt::format("this disk was replaced or rolled back and cannot vote. If no "
                                   "newer disk exists, run: {}",

@@ -149,9 +149,15 @@ std::string Group::needs_people() const {
             own_.node.value);
     }
     if (member) return "";
+    if (is_taken_out_) {
+        return fmt::format(
+            "this metad was removed from the group: stop it. To add it again, unless another "
+            "server has replaced it, run: {}",
+            readmit_command(own_.node));
+    }
     return fmt::format(
-        "the disk of this metad was replaced or rolled back, so it cannot vote. If no newer disk "
-        "exists, run: {}. If it was removed from the group, stop it",
+        "this metad cannot vote. If it was removed from the group, stop it. Otherwise its disk was "
+        "replaced or rolled back: if no newer disk exists, run: {}",
         readmit_command(own_.node));
 }
 

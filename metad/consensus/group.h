@@ -44,7 +44,12 @@ public:
     Group(const Loop& loop, const Identity& own, const std::vector<raft::Member>& peers)
         : loop_(loop), own_(own), peers_(peers), since_(loop.now()) {}
 
-    void set_membership(raft::Membership now) { membership_ = std::move(now); }
+    void set_membership(raft::Membership now) {
+        membership_ = std::move(now);
+        is_taken_out_ = is_taken_out_ && !is_member();
+    }
+    // A leader has said so. The entry that removes a member does not reach it.
+    void note_taken_out() { is_taken_out_ = true; }
     const raft::Membership& membership() const { return membership_; }
     const raft::Member* find(NodeId node) const { return membership_.find(node); }
     bool has_log() const { return !membership_.members.empty(); }
@@ -102,6 +107,7 @@ private:
     std::vector<raft::Member> peers_;
     Nanos since_;  // the start of this metad
     raft::Membership membership_;
+    bool is_taken_out_ = false;
     Introductions heard_;
     // Of a leader: each member's last response, or when one was first expected.
     std::map<std::pair<NodeId, raft::Uuid>, Nanos> responded_at_;
