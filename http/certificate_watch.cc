@@ -26,6 +26,9 @@ bool CertificateWatch::has_changed() {
     if (std::exchange(seen_, version) == version) return false;
     if (version.empty() && !is_required_) return std::exchange(current_, std::nullopt).has_value();
     Result<auth::Certificate> read = auth::read_certificate(certificate_file_, key_file_);
+    if (read && current_) {
+        if (const Status valid = auth::check_not_expired(*read); !valid.is_ok()) read = valid;
+    }
     if (read) current_ = *read;
     if (!read) LFS_LOG(error, "the certificate is not used: {}", read.status().text());
     return read.is_ok();

@@ -11,7 +11,7 @@
 #include "common/base/words.h"
 #include "common/config/read_setting.h"
 #include "common/env/host_lookup.h"
-#include "common/wire/id_map.h"
+#include "metad/service/leader/export_rules.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -60,13 +60,12 @@ ExportRules read_exports(JsonConfig& json) {
     for (JsonConfig& line : json.sections("exports")) {
         ExportRule& rule = rules.emplace_back(ExportRule{line.required_text("network")});
         if (!Network::parse(rule.network)) line.refuse("network", Network::kExpected);
-        rule.path = line.text("path", "/");
-        if (!rule.path.starts_with('/')) line.refuse("path", "an absolute path");
+        const auto path = normal_export_path(line.text("path", "/"));
+        if (!path) line.refuse("path", kExportPathExpected);
+        rule.path = path.value_or("/");
         rule.volume = line.text("volume", "");
         rule.read_only = line.choice("access", "rw", {"rw", "ro"}) == "ro";
-        const std::string squash = line.choice("squash", "root", {"none", "root", "all"});
-        if (squash == "root") rule.ids = wire::squashing_root();
-        if (squash == "all") rule.ids = wire::squashing_all(wire::kNobodyId, wire::kNobodyId);
+        rule.squash = squash_named(line.choice("squash", "root", {"none", "root", "all"}));
     }
     if (json.has("exports") && rules.empty()) json.refuse("exports", "omitted or not empty");
     return rules;
@@ -149,6 +148,8 @@ Result<MetadConfig> read(JsonConfig json) {
     config.exports = read_exports(json);
     read_reserved(json);
     LFS_TRY(json.finish());
+    if (const std::string shadowed = describe_shadowed_rule(config.exports); !shadowed.empty())
+        LFS_LOG(warn, "{}", shadowed);
     return config;
 }
 

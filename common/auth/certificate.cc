@@ -14,6 +14,8 @@
 #include <memory>
 
 #include "common/auth/key_file.h"
+#include "common/base/log.h"
+#include "common/base/words.h"
 #include "common/env/posix_file_system.h"
 
 namespace lumeofs::auth {
@@ -47,6 +49,13 @@ OwnedX509 x509_in(const std::string& pem) {
 OwnedKey private_key_in(const std::string& pem) {
     return {PEM_read_bio_PrivateKey(reader_of(pem).get(), nullptr, no_passphrase, nullptr),
             EVP_PKEY_free};
+}
+
+// Clamped: a certificate without an expiry names the year 9999.
+Nanos nanos_of(const ASN1_TIME* when) {
+    tm parts = {};
+    const int64_t seconds = ASN1_TIME_to_tm(when, &parts) == 1 ? timegm(&parts) : 0;
+    return std::clamp<int64_t>(seconds, 1, INT64_MAX / kSecond) * kSecond;
 }
 
 // "" if `write` fails.
@@ -242,11 +251,29 @@ bool is_valid_for(const Certificate& certificate, const std::string& host) {
     return X509_check_host(first.get(), bare.c_str(), bare.size(), 0, nullptr) == 1;
 }
 
+Nanos expiry_of(const Certificate& certificate) {
+    const OwnedX509 first = x509_in(certificate.certificate);
+    return first ? nanos_of(X509_get0_notAfter(first.get())) : kSecond;
+}
+
+Status check_not_expired(const Certificate& certificate) {
+    const OwnedX509 first = x509_in(certificate.certificate);
+    if (!first) return bad_certificate("there is no certificate in PEM format");
+    if (X509_cmp_current_time(X509_get0_notAfter(first.get())) <= 0)
+        return bad_certificate("the certificate expired on " + date_text(expiry_of(certificate)));
+    return ok_status();
+}
+
 Status check_daemon_files(Role role,
                           const std::string& key_file,
                           const std::vector<std::string>& tls_files) {
     if (!key_file.empty()) LFS_TRY(read_key_file(key_file, {role}));
-    return tls_files.empty() ? ok_status() : read_certificate(tls_files[0], tls_files[1]).status();
+    if (tls_files.empty()) return ok_status();
+    LFS_ASSIGN(const Certificate read, read_certificate(tls_files[0], tls_files[1]));
+    // An expired certificate must not keep the file system down.
+    if (const Status valid = check_not_expired(read); !valid.is_ok())
+        LFS_LOG(warn, "{}: {}", tls_files[0], valid.text());
+    return ok_status();
 }
 
 }  // namespace lumeofs::auth

@@ -38,6 +38,9 @@ Result<Certificate> parse_certificate(const std::string& certificate, const std:
 Result<Certificate> read_certificate(const std::string& certificate_file,
                                      const std::string& key_file);
 bool is_valid_for(const Certificate& certificate, const std::string& host);
+// Both are about the first certificate of a chain.
+Nanos expiry_of(const Certificate& certificate);  // wall clock; never 0
+Status check_not_expired(const Certificate& certificate);
 
 // Whether a daemon could start with these files. Each argument may be empty.
 Status check_daemon_files(Role role,

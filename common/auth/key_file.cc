@@ -86,6 +86,13 @@ Result<Tokens> read_key_file_as_guest(const std::string& path, std::initializer_
 }
 
 // Several programs may renew one file at once. It keeps its owner, and a link to it stays one.
+Status rewrite_key_file(const std::string& path, const Tokens& tokens) {
+    const Result<Tokens> there = read_key_file_as_guest(path, {tokens[0].role});
+    if (there && there->front().id != tokens[0].id)
+        return wrong_file(path, "holds another key now: run `lumeofs upgrade mount`, or restart");
+    return write_key_file(path, tokens);
+}
+
 Status write_key_file(const std::string& path, const Tokens& tokens) {
     std::string text;
     for (const Token& token : tokens) text += token_line(token) + "\n";

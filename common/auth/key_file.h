@@ -20,6 +20,8 @@ Result<Tokens> read_key_file(const std::string& path, std::initializer_list<Role
 Result<Tokens> read_key_file_as_guest(const std::string& path, std::initializer_list<Role> roles);
 // Old or new after a crash, never a mixture.
 Status write_key_file(const std::string& path, const Tokens& tokens);
+// The same, but it refuses if another key has replaced this one in the file.
+Status rewrite_key_file(const std::string& path, const Tokens& tokens);
 void forbid_cores();
 
 // A keyring that renews its file; null without a path. `more` go to its constructor.
@@ -30,7 +32,7 @@ Result<std::shared_ptr<Ring>> open_keyring(const std::string& path,
     if (path.empty()) return std::shared_ptr<Ring>();
     LFS_ASSIGN(Tokens tokens, read_key_file(path, roles));
     const auto ring = std::make_shared<Ring>(std::move(tokens), more...);
-    ring->save = [path](const Tokens& renewed) { return write_key_file(path, renewed); };
+    ring->save = [path](const Tokens& renewed) { return rewrite_key_file(path, renewed); };
     return ring;
 }
 

@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 
+#include <cstring>
 #include <string>
 
 #include "common/base/words.h"
@@ -27,10 +28,15 @@ bool Network::contains(std::string_view address) const {
     std::string_view host = address.substr(0, address.rfind(':'));
     if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
     const std::optional<Network> one = parse(host);
-    for (unsigned bit = 0; one && bit < bits_; ++bit) {
-        if (((one->bytes_[bit / 8] ^ bytes_[bit / 8]) & (0x80 >> bit % 8)) != 0) return false;
+    return one && covers(*one);
+}
+
+bool Network::covers(const Network& other) const {
+    if (std::memcmp(bytes_.data(), other.bytes_.data(), bits_ / 8) != 0) return false;
+    for (unsigned bit = bits_ / 8 * 8; bit < bits_; ++bit) {
+        if (((other.bytes_[bit / 8] ^ bytes_[bit / 8]) & (0x80 >> bit % 8)) != 0) return false;
     }
-    return one.has_value();
+    return bits_ <= other.bits_;
 }
 
 bool is_loopback(std::string_view address) {

@@ -15,6 +15,7 @@ public:
     static std::optional<Network> parse(std::string_view text);
     // `address` is HOST:PORT or [HOST]:PORT. A name is in no network.
     bool contains(std::string_view address) const;
+    bool covers(const Network& other) const;
 
 private:
     std::array<unsigned char, 16> bytes_{};  // of IPv6, in which IPv4 has ::ffff:0:0/96

@@ -121,7 +121,8 @@ Status HttpCompanion::start(const std::string& role, const std::string& daemon, 
 void HttpCompanion::spawn() {
     started_ = loop_.now();
     int ends[2];
-    if (pipe2(ends, O_CLOEXEC) != 0) return try_again(std::strerror(errno));
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+        return try_again(std::strerror(errno));
     const std::string line = (given_key_ = key()) + "\n";
     if (write(ends[1], line.data(), line.size()) < 0)
         LFS_LOG(warn, "cannot pass the key to lumeofs-http");
@@ -143,6 +144,8 @@ void HttpCompanion::spawn() {
 }
 
 void HttpCompanion::look() {
+    for (Nanos sent = 0; recv(life_line_, &sent, sizeof sent, MSG_DONTWAIT) == sizeof sent;)
+        certificate_expiry_ = sent;
     int status = 0;
     if (key() != given_key_) {
         close(std::exchange(life_line_, -1));

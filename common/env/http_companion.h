@@ -2,8 +2,9 @@
 // HttpCompanion: the lumeofs-http beside a daemon. No HTTP runs in a process that votes or stores.
 //
 // The daemon opens the port, so that a port in use refuses its start, and hands the sockets on as
-// descriptors 3 and up. The companion's standard input is a pipe from the daemon: it ends when that
-// closes, however the daemon has died. Its first line is the companion's key, or empty.
+// descriptors 3 and up. The companion's standard input is a socket from the daemon: it ends when
+// that closes, however the daemon has died. Its first line is the companion's key, or empty. The
+// companion sends back the expiry of each certificate that it begins to serve, as a native Nanos.
 // A companion that ends is started again after 1, 2, 4 … 30 s.
 // single-thread: the loop.
 #pragma once
@@ -36,8 +37,9 @@ public:
     // 127.0.0.1. Errc::config says why it cannot.
     Status start(const std::string& role, const std::string& daemon, HttpPort port);
 
-    const std::string& address() const { return address_; }  // "": no HTTP
-    const std::string& trouble() const { return trouble_; }  // "": it runs
+    const std::string& address() const { return address_; }           // "": no HTTP
+    const std::string& trouble() const { return trouble_; }           // "": it runs
+    Nanos certificate_expiry() const { return certificate_expiry_; }  // wall clock; 0: no HTTPS
 
 private:
     Status listen(const std::string& host, HttpPort port);
@@ -54,6 +56,7 @@ private:
     int pid_ = 0;
     int life_line_ = -1;
     Nanos started_ = 0;
+    Nanos certificate_expiry_ = 0;
     Nanos pause_ = kSecond;
 };
 

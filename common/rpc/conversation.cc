@@ -146,6 +146,8 @@ Status Conversation::hear_clear_answer(View hello, View hint) {
                             : hint.empty()
                                 ? "it does not know our key"
                                 : escaped(hint.first(std::min(hint.size(), kHintBytesMax)));
+    if (fits.is_ok() && message->refusal == Errc::not_leader)
+        return Status(Errc::not_leader, who + " is not ready: " + why);
     return Status(Errc::acces, "refused by " + who + ": " + why);
 }
 

@@ -118,6 +118,22 @@ void WriterWatch::update_notes() {
     }
 }
 
+std::vector<const LiveSession*> WriterWatch::dormant_at_risk() const {
+    const auto is_idle = [this](const LiveSession& session) {
+        const auto watched = watched_.find(session.id);
+        if (watched == watched_.end() || session.outage.was_writing) return false;
+        // A newer session proves nothing: two hosts may have the same name and mount point.
+        if (watched->second.remounted_at) return !watched->second.held_write_lease.value_or(true);
+        return verdict(session) == Verdict::idle;
+    };
+    std::vector<const LiveSession*> found;
+    for (const auto& dormant : record::DormantSession::load_all(leader_.records())) {
+        const LiveSession* session = find(dormant.session);
+        if (session && !is_idle(*session)) found.push_back(session);
+    }
+    return found;
+}
+
 WriterFacts WriterWatch::facts() const {
     WriterFacts facts;
     const auto age_of = [this](const auto& saved) {

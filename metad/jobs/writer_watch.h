@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // WriterWatch: finds clients whose acknowledged changes are stuck, at risk or lost.
-// It only informs operators: no lease, fence or replay depends on it.
+// It only informs operators and `key retire`: no lease, fence or replay depends on it.
 //
 // A dormant session is judged by the first row that applies:
 //   its mount point has a newer session, or it held no write lease    idle: no problem
@@ -32,6 +32,8 @@ public:
 
     void tick() override;
     WriterFacts facts() const;  // without the incomplete files
+    // The dormant sessions, also parked ones, that are not known to have written everything.
+    std::vector<const LiveSession*> dormant_at_risk() const;
 
 private:
     using Verdict = record::DormancyVerdict::Verdict;

@@ -56,7 +56,10 @@ public:
     // Pushed to everybody when this metad starts to lead: the transport's list of peers.
     void set_peers(std::function<void(const std::function<void(RpcPeer&)>&)> for_each_peer);
 
-    void set_exports(const ExportRules& rules);
+    void set_exports(const ExportRules& rules);  // those of the configuration file
+    const ExportRules& file_exports() const { return file_exports_; }
+    // Brings the rules in force, ServiceSettings::exports, up to date and returns them.
+    const ExportRules& update_exports();
     void set_disk(const DiskRoom& disk);
     // The group goes on from one disk, which may lack the last changes: see old_metadata.h.
     void adopt_when_leading() { adopts_next_ = true; }
@@ -94,6 +97,8 @@ private:
     Lifetime lifetime_;
     VolumeDirections directions_;
     DiskRoom disk_;
+    ExportRules file_exports_;
+    std::optional<uint64_t> exports_standing_;  // of group 0; none: the file was just read
     bool adopts_next_ = false;
     bool cold_ = false;
 };

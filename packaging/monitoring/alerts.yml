@@ -35,7 +35,7 @@ groups:
         annotations:
           summary: "File operations are blocked or failing. Run lumeofs explain {{ $labels.code }}"
       - alert: LumeoFSDegraded
-        expr: max by (code) (lumeofs_problem{severity="warning", muted="false", code!~"NODE_DOWN|LEADER_UNSTABLE"}) > 0
+        expr: max by (code) (lumeofs_problem{severity="warning", muted="false", code!~"NODE_DOWN|LEADER_UNSTABLE|.*_EXPIRING"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -46,6 +46,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The metadata leader keeps failing. Run lumeofs doctor"
+      - alert: LumeoFSExpiresSoon
+        expr: max by (code) (lumeofs_problem{code=~".*_EXPIRING", muted="false"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A key or certificate expires soon. Run lumeofs status"
       - alert: LumeoFSCommitStalled
         expr: lumeofs_raft_last_index > lumeofs_raft_commit_index and changes(lumeofs_raft_commit_index[2m]) == 0
         for: 1m

@@ -11,6 +11,8 @@ tests:
         values: 0x10 1x10
       - series: lumeofs_problem{code="CHUNKS_SHORT", severity="warning", muted="false"}
         values: 0x10 1x10
+      - series: lumeofs_problem{code="KEY_EXPIRING", severity="warning", muted="false"}
+        values: 0x10 1x10
       - series: lumeofs_problem{code="LEADER_UNSTABLE", severity="warning", muted="false"}
         values: 0x10 1x10
       - series: lumeofs_problem{code="CHUNKS_MISSING", severity="critical", muted="false"}
@@ -67,6 +69,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, code: LEADER_UNSTABLE}
             exp_annotations: {summary: "The metadata leader keeps failing. Run lumeofs doctor"}
+      - alertname: LumeoFSExpiresSoon
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, code: KEY_EXPIRING}
+            exp_annotations: {summary: "A key or certificate expires soon. Run lumeofs status"}
       - alertname: LumeoFSCommitStalled
         eval_time: 14m
         exp_alerts:

@@ -226,11 +226,21 @@ void remove_member(Office& at, const ApiRequest& request, const ApiDone& done) {
         return done(api_error(
             404, "not_found", metad_name(id) + " is not a member", "lumeofs raft members"));
     }
+    const ApiDone removed = [done,
+                             has_keys = at.leader.settings.keys != nullptr](ApiAnswer answer) {
+        if (answer.is_ok() && has_keys) {
+            answer.json.set("message",
+                            answer.json["message"].text() +
+                                ". Its cluster.key controls the cluster until you run `lumeofs key "
+                                "rotate` and `lumeofs key retire`");
+        }
+        done(answer);
+    };
     // Not from inside the apply of the directive.
     const Task remove = [=, &at] {
         at.leader.loop.post(at.leader.guarded([=, &at] {
             at.health.hear_metads(at.leader.loop.now(), [=, &at] {
-                order_group(at.here, {GroupOrder::remove, id}, done);
+                order_group(at.here, {GroupOrder::remove, id}, removed);
             });
         }));
     };
@@ -239,6 +249,7 @@ void remove_member(Office& at, const ApiRequest& request, const ApiDone& done) {
         facts.volumes = at.jobs.volumes.facts();
         if (const std::string why = why_volumes_need(facts, id); !why.empty())
             return done(api_error(409, "conflict", "without it " + why, "lumeofs volume query"));
+        record_former_metad(at.leader, id);
         at.leader.propose(record::RetiredMetad{id}.save(), on_success(done, remove));
     });
 }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // The generations of the cluster key (metad/service/leader/porter.h), and what programs ask about
 // logins.
+#include "common/base/text.h"
 #include "common/base/words.h"
 #include "common/rpc/key_renewal.h"
 #include "common/wire/codec.h"
 #include "common/wire/frame.h"
+#include "metad/admin/health/gather.h"
 #include "metad/admin/routes.h"
 #include "metad/namespace/records/cluster.h"
 #include "metad/service/leader/porter.h"
@@ -40,37 +42,58 @@ void ask_other_metads(Office& at,
     at.here.asker.ask_all(addresses, request, kRpcTimeout, at.leader.guarded(answered));
 }
 
+// Several hosts may have one key, so its renewal by one of them says nothing about the others.
+void add_mounts_behind(Office& at, uint16_t current, std::vector<std::string>& behind) {
+    Leader& leader = at.leader;
+    const auto lags = [&](uint64_t id, uint64_t generation) {
+        const wire::CredentialT* key = leader.state.credential(id);
+        return key && key->generation == current && generation < current &&
+               !leader.passes.has_ended(id);
+    };
+    const auto add_dormant = [&](const Json& holders, const std::string& option) {
+        for (const Json& one : holders.items()) {
+            if (!lags(one["key"].number(), one["generation"].number())) continue;
+            behind.push_back(fmt::format("{} (if it is gone: `lumeofs client evict {}{}`)",
+                                         one["client"].text(),
+                                         one["session"].text(),
+                                         option));
+        }
+    };
+    for (const auto& [id, live] : leader.sessions) {
+        if (!leader.leases.is_dormant(id) && lags(live.credential, live.key_generation))
+            behind.push_back(client_name(leader.state, id));
+    }
+    add_dormant(dormant_key_holders(at), "");
+    for (const VolumeFacts& one : at.jobs.volumes.facts()) {
+        const std::string& volume = one.volume.name;
+        if (!one.leader() && leader.settings.keys->oldest().generation < current)
+            behind.push_back("any mounts of the unreachable volume " + volume);
+        for (const Json& used : one.share["keys"].items()) {
+            if (const uint64_t id = used["id"].number(); lags(id, used["generation"].number()))
+                behind.push_back(name_of(*leader.state.credential(id)) + " on a mount of " +
+                                 volume);
+        }
+        add_dormant(one.share["dormant"], " --volume " + volume);
+    }
+}
+
 // Those who would be locked out if only the current generation counted.
 void find_behind(Office& at, const std::function<void(const std::vector<std::string>&)>& then) {
     const uint16_t current = at.leader.settings.keys->current().generation;
     const auto uses_it = [current](const ApiAnswer& metad) {
         return metad.json["key_generation"].number() == current;
     };
-    ask_other_metads(at, {"GET", "/status"}, uses_it, [=, &at](std::vector<std::string> behind) {
-        Leader& leader = at.leader;
-        for (const auto& [id, key] : leader.state.credentials()) {
-            if (key.generation < current && !leader.passes.has_ended(id))
+    const auto add_others = [=, &at](std::vector<std::string> behind) {
+        for (const auto& [id, key] : at.leader.state.credentials()) {
+            if (key.generation < current && !at.leader.passes.has_ended(id) &&
+                !at.leader.is_removed(NodeId{key.node}))
                 behind.push_back(name_of(key));
         }
-        // Several hosts may have one key.
-        for (const auto& [id, live] : leader.sessions) {
-            const bool dormant = leader.leases.is_dormant(id);
-            if (dormant && !live.outage.was_writing) continue;
-            const std::string advice =
-                dormant ? fmt::format(" (if it is gone: `lumeofs client evict {}`)", id.value) : "";
-            const wire::CredentialT* key = leader.state.credential(live.credential);
-            const auto row = leader.state.session(id);
-            if (row && key && key->generation == current && live.key_generation < current)
-                behind.push_back(fmt::format("{}:{}{}", row->host, row->mount, advice));
-        }
-        for (const VolumeFacts& one : at.jobs.volumes.facts()) {
-            for (const Json& used : one.share["keys"].items()) {
-                const wire::CredentialT* key = leader.state.credential(used["id"].number());
-                if (key && key->generation == current && used["generation"].number() < current)
-                    behind.push_back(name_of(*key) + " on a mount of " + one.volume.name);
-            }
-        }
+        add_mounts_behind(at, current, behind);
         then(behind);
+    };
+    at.jobs.volumes.survey([=, &at] {
+        ask_other_metads(at, {"GET", "/status"}, uses_it, add_others);
     });
 }
 
@@ -101,10 +124,15 @@ Nanos renewal_left(Office& at) {
 Json generations_json(Office& at, const std::vector<std::string>& behind) {
     Leader& leader = at.leader;
     const auth::ClusterKeys& keys = *leader.settings.keys;
+    std::vector<Json> former;
+    for (const record::FormerMetad& one : former_metads_with_key(leader))
+        former.push_back(
+            {{"id", metad_name(one.node)}, {"host", one.host}, {"generation", one.generation}});
     return {{"current", keys.current().generation},
             {"oldest", keys.oldest().generation},
             {"behind", std::vector<Json>(behind.begin(), behind.end())},
             {"maybe_copied", find_copied(leader)},
+            {"former_metads", former},
             {"retire_after_ms", renewal_left(at) / kMillisecond}};
 }
 
@@ -141,6 +169,18 @@ ApiAnswer not_for_caller() {
 }
 
 }  // namespace
+
+Json dormant_key_holders(Office& at) {
+    std::vector<Json> holders;
+    for (const LiveSession* session : at.jobs.writers.dormant_at_risk()) {
+        if (session->credential == 0) continue;
+        holders.push_back({{"session", session->id.value},
+                           {"client", excerpt(client_name(at.leader.state, session->id))},
+                           {"key", session->credential},
+                           {"generation", session->key_generation}});
+    }
+    return holders;
+}
 
 void show_keys(Office& at, const ApiRequest&, const ApiDone& done) {
     if (const auto keys = keys_of(at.here); !keys) return done(api_error(keys.status()));
@@ -210,7 +250,10 @@ void renew_key(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (from.login.credential == 0) return done(not_for_caller());
     const auth::Token token =
         at.leader.settings.keys->token_for(from.role, from.node, from.login.credential);
-    const ApiAnswer answer{200, {{"key", auth::token_line(token)}}};
+    const std::vector<uint64_t> replaced = predecessors_of(at.leader.state, token.id);
+    const ApiAnswer answer{200,
+                           {{"key", auth::token_line(token)},
+                            {"replaces", std::vector<Json>(replaced.begin(), replaced.end())}}};
     at.leader.passes.note_generation(
         token.id, from.login.generation, [done, answer] { done(answer); });
 }

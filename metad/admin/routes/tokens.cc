@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "common/base/quantities.h"
+#include "common/base/text.h"
 #include "common/base/words.h"
 #include "common/wire/frame.h"
 #include "common/wire/id_map.h"
@@ -105,6 +106,23 @@ Status read_export(StateMachine& state,
     return {};
 }
 
+Status read_expiry(const ApiRequest& request, Nanos now, wire::CredentialT* key) {
+    if (request.arguments["expires"].is_null()) return {};
+    const std::string expires = request.arguments["expires"].text();
+    if (expires == "never") {
+        key->expires_ns = 0;
+        return {};
+    }
+    const bool is_date = looks_like_date(expires);
+    const Result<Nanos> time = is_date ? parse_date(expires) : parse_duration(expires);
+    if (!time) return time.status().with_context("expires");
+    const Nanos lifetime = is_date ? *time - now : *time;
+    if (lifetime <= 0 || lifetime > 36'500 * kDay)
+        return wrong_argument(request, "expires", "in the next 100 years, such as 12h or 90d");
+    key->expires_ns = now + lifetime;
+    return {};
+}
+
 Status read_bounds(const ApiRequest& request, Nanos now, wire::CredentialT* key) {
     const std::string networks = request.arguments["net"].text();
     for (size_t at = 0; !request.arguments["net"].is_null() && at <= networks.size();) {
@@ -119,16 +137,7 @@ Status read_bounds(const ApiRequest& request, Nanos now, wire::CredentialT* key)
     LFS_ASSIGN(const uint64_t uses, request.number("uses", joins ? 1 : 0, 1, 10'000));
     key->uses_left = static_cast<uint32_t>(uses);
     if (joins) key->expires_ns = now + kJoinTime;
-    if (request.arguments["expires"].is_null()) return {};
-    const std::string expires = request.arguments["expires"].text();
-    const bool is_date = looks_like_date(expires);
-    const Result<Nanos> time = is_date ? parse_date(expires) : parse_duration(expires);
-    if (!time) return time.status().with_context("expires");
-    const Nanos lifetime = is_date ? *time - now : *time;
-    if (lifetime <= 0 || lifetime > 36'500 * kDay)
-        return wrong_argument(request, "expires", "in the next 100 years, such as 12h or 90d");
-    key->expires_ns = now + lifetime;
-    return {};
+    return read_expiry(request, now, key);
 }
 
 wire::CredentialT new_key(Leader& leader, const ApiRequest& request, Role role) {
@@ -152,6 +161,28 @@ const wire::CredentialT* find_key(Leader& leader, const std::string& text) {
             return &key;
     }
     return nullptr;
+}
+
+// The same, or else the newest expired key of that name.
+const wire::CredentialT* find_key_even_expired(Leader& leader, const std::string& text) {
+    const wire::CredentialT* found = find_key(leader, text);
+    if (found) return found;
+    for (const auto& [id, key] : leader.state.credentials()) {
+        if (key.name == text && key.revoked_ns == 0) found = &key;
+    }
+    return found;
+}
+
+Result<wire::CredentialT> key_to_continue(Leader& leader, const std::string& text) {
+    const wire::CredentialT* key = find_key_even_expired(leader, text);
+    if (!key)
+        return Status(Errc::noent,
+                      "no key is named " + excerpt(text) + ": see `lumeofs token list`");
+    if (const Status ended = check_in_force(*key, 0); !ended.is_ok())
+        return Status(Errc::conflict, ended.text());
+    if (const wire::CredentialT* other = find_key(leader, key->name); other && other != key)
+        return Status(Errc::conflict, name_of(*other) + " has taken the name of that key");
+    return *key;
 }
 
 Status check_key_name(Leader& leader, const ApiRequest& request, const std::string& name) {
@@ -178,26 +209,33 @@ Json key_json(Leader& leader, const wire::CredentialT& key, Nanos now) {
         const Volume* volume = leader.cluster->map().find(*exported->group);
         opens.insert(0, "@" + (volume ? volume->name : std::string(kDefaultVolume)));
     }
-    return {{"id", std::to_string(key.id)},
-            {"name", key.name},
-            {"role",
-             key.mirror ? Json("mirror")
-                        : Json(role_name(role == Role::join ? Role{key.enrols} : role))},
-            {"state",
-             force.is_ok()         ? "valid"
-             : key.revoked_ns != 0 ? "revoked"
-             : is_expired          ? "expired"
-                                   : "used"},
-            {"export", Json::unless_empty(opens)},
-            {"access", exported ? Json(exported->read_only ? "ro" : "rw") : Json()},
-            {"ids", exported ? Json(ids_text(exported->ids.get())) : Json()},
-            {"networks", Json::unless_empty(fmt::format("{}", fmt::join(key.networks, ",")))},
-            {"max_ops", key.max_ops == 0 ? Json() : Json(key.max_ops)},
-            {"uses_left", role == Role::join ? Json(key.uses_left) : Json()},
-            {"generation", key.generation},
-            {"made_at", date_text(key.made_ns)},
-            {"made_by", key.made_by},
-            {"expires_at", key.expires_ns == 0 ? Json() : Json(date_text(key.expires_ns))}};
+    return {
+        {"id", std::to_string(key.id)},
+        {"name", key.name},
+        {"role",
+         key.mirror ? Json("mirror")
+                    : Json(role_name(role == Role::join ? Role{key.enrols} : role))},
+        {"state",
+         force.is_ok()         ? (leader.is_removed(NodeId{key.node}) ? "removed" : "valid")
+         : key.revoked_ns != 0 ? "revoked"
+         : is_expired          ? "expired"
+                               : "used"},
+        {"export", Json::unless_empty(opens)},
+        {"access", exported ? Json(exported->read_only ? "ro" : "rw") : Json()},
+        {"ids", exported ? Json(ids_text(exported->ids.get())) : Json()},
+        {"networks", Json::unless_empty(fmt::format("{}", fmt::join(key.networks, ",")))},
+        {"max_ops", key.max_ops == 0 ? Json() : Json(key.max_ops)},
+        {"uses_left", role == Role::join ? Json(key.uses_left) : Json()},
+        {"generation", key.generation},
+        {"made_at", date_text(key.made_ns)},
+        {"made_by", key.made_by},
+        {"replaces", key.replaces == 0 ? Json() : Json(std::to_string(key.replaces))},
+        {"expires_in_seconds",
+         force.is_ok() && key.expires_ns != 0 ? Json((key.expires_ns - now) / kSecond) : Json()},
+        {"expires_soon",
+         force.is_ok() &&
+             ExpiringKey{.made = key.made_ns, .expires = key.expires_ns}.expires_soon(now)},
+        {"expires_at", key.expires_ns == 0 ? Json() : Json(date_text(key.expires_ns))}};
 }
 
 // The whole order begins anew if another change has come first.
@@ -222,6 +260,13 @@ std::vector<Json> metads_json(Leader& leader) {
                           {"answers", answers(member)}});
     }
     return metads;
+}
+
+Json new_token_json(Leader& leader, const auth::ClusterKeys& keys, const wire::CredentialT& key) {
+    std::string line = auth::token_line(keys.token_for(Role{key.role}, {}, key.id));
+    for (const Json& metad : metads_json(leader))
+        line += (line.find('@') == std::string::npos ? "@" : ",") + metad["address"].text();
+    return key_json(leader, key, key.made_ns).set("token", line);
 }
 
 // A metad that names its number takes the place of a member.
@@ -316,10 +361,7 @@ static void create_token_for(Office& at,
     if (status.is_ok()) status = read_export(at.leader.state, request, in, &key);
     if (status.is_ok()) status = read_bounds(request, key.made_ns, &key);
     if (!status.is_ok()) return done(api_error(status));
-    std::string token = auth::token_line(keys->token_for(Role{key.role}, {}, key.id));
-    for (const Json& metad : metads_json(at.leader))
-        token += (token.find('@') == std::string::npos ? "@" : ",") + metad["address"].text();
-    const Json answer = key_json(at.leader, key, key.made_ns).set("token", token);
+    const Json answer = new_token_json(at.leader, *keys, key);
     save_keys(at, {key}, create_token, request, done, [=] { done({201, answer}); });
 }
 
@@ -335,8 +377,57 @@ void create_token(Office& at, const ApiRequest& request, const ApiDone& done) {
     }));
 }
 
+void extend_token(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(auth::ClusterKeys* const keys, keys_of(at.here));
+    LFS_OR_ANSWER(wire::CredentialT key, key_to_continue(at.leader, request.subject));
+    if (request.arguments["expires"].is_null())
+        return done(api_error(400, "bad_request", "--expires is required, such as 90d or never"));
+    const Nanos now = at.leader.loop.wall_now(), before = key.expires_ns;
+    if (const Status read = read_expiry(request, now, &key); !read.is_ok())
+        return done(api_error(read));
+    const std::string replace = fmt::format("lumeofs token replace {} --expires TIME", key.id);
+    if (key.expires_ns != 0 && (before == 0 || key.expires_ns < before)) {
+        const std::string until = before == 0 ? "for ever" : "until " + date_text(before);
+        return done(api_error(409, "conflict", name_of(key) + " is already valid " + until));
+    }
+    if (key.generation < keys->oldest().generation)
+        return done(
+            api_error(409, "conflict", name_of(key) + " belongs to a retired generation", replace));
+    const Json answer = key_json(at.leader, key, now);
+    save_keys(at, {key}, extend_token, request, done, [=] { done({200, answer}); });
+}
+
+// The old key stays valid under another name, until its mounts have changed over.
+void replace_token(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(auth::ClusterKeys* const keys, keys_of(at.here));
+    if (!at.leader.format().has(Feature::key_replacement))
+        return done(
+            api_error(409, "conflict", "this needs cluster format 3", "lumeofs upgrade status"));
+    LFS_OR_ANSWER(wire::CredentialT old, key_to_continue(at.leader, request.subject));
+    const Role role{old.role};
+    if (role == Role::join || role == Role::chunkd)
+        return done(api_error(400,
+                              "bad_request",
+                              "a server's key or join token cannot be replaced",
+                              "lumeofs key rotate"));
+    wire::CredentialT key = new_key(at.leader, request, role);
+    key.name = old.name;
+    key.replaces = old.id;
+    key.networks = old.networks;
+    if (old.exported) key.exported = std::make_unique<wire::ExportT>(*old.exported);
+    key.max_ops = old.max_ops;
+    key.mirror = old.mirror;
+    if (old.expires_ns != 0) key.expires_ns = key.made_ns + (old.expires_ns - old.made_ns);
+    if (const Status read = read_expiry(request, key.made_ns, &key); !read.is_ok())
+        return done(api_error(read));
+    old.name += ".old";
+    if (find_key(at.leader, old.name)) old.name += fmt::format("-{}", old.id);
+    const Json answer = new_token_json(at.leader, *keys, key);
+    save_keys(at, {old, key}, replace_token, request, done, [=] { done({201, answer}); });
+}
+
 void revoke_token(Office& at, const ApiRequest& request, const ApiDone& done) {
-    const wire::CredentialT* found = find_key(at.leader, request.subject);
+    const wire::CredentialT* found = find_key_even_expired(at.leader, request.subject);
     if (!found) {
         return done(api_error(
             404, "not_found", "no valid key is named " + request.subject, "lumeofs token list"));
@@ -372,7 +463,13 @@ void enrol(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const NodeId node,
                   is_metad ? metad_to_enrol(at, request) : node_to_enrol(at.leader, request));
     if (is_metad) {
-        answer.set("config", at.here.config);
+        Json config = at.here.config;
+        // Rules that are not replicated would end when the new metad leads.
+        const ExportRules& rules = at.here.service.update_exports();
+        if (rules != record::ExportTable::load(at.leader.records()).rules)
+            config.set("exports", export_rules_json(rules));
+        answer.set("config", config);
+        record_former_metad(at.leader, node);
     } else {
         wire::CredentialT& key = rows.emplace_back(new_key(at.leader, request, role));
         key.node = node.value;

@@ -139,13 +139,14 @@ void tell_of_volumes(Here& here, const ApiRequest& request, const ApiDone& done)
         Leader& leader = office->leader;
         leader.consensus.read_barrier(leader.guarded([=](const Status& leads) {
             if (!leads.is_ok()) return all->said();
-            all->replicas[group].set(
-                "share", share_of(office->leader).set("mirror", mirror_if_any(*office)));
+            const auto share = [office] {
+                return share_of(office->leader)
+                    .merge({{"mirror", mirror_if_any(*office)},
+                            {"dormant", dormant_key_holders(*office)}});
+            };
+            all->replicas[group].set("share", share());
             office->health.report([=](const Report& report) {
-                all->replicas[group].set("share",
-                                         share_of(office->leader)
-                                             .merge(counts_of(report))
-                                             .set("mirror", mirror_if_any(*office)));
+                all->replicas[group].set("share", share().merge(counts_of(report)));
                 all->said();
             });
         }));

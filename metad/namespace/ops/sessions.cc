@@ -27,6 +27,11 @@ void fence(OpContext& ctx, const SessionRow& row) {
 Reply open_session(OpContext& ctx, const wire::ApplyOpenSessionT& op) {
     State& state = ctx.t.state;
     if (!state.bootstrapped) return reply_error(Errc::unavailable);
+    if (const SessionId rekeyed{op.rekeys}) {
+        if (ctx.t.sessions.state(rekeyed) != kSessionLive) return reply_error(Errc::no_session);
+        ctx.t.sessions.set_credential(rekeyed, op.credential);
+        return Reply();
+    }
     std::optional<SessionId> id =
         ctx.t.sessions.live_of_client(op.client_id_high, op.client_id_low);
     if (id && ctx.t.sessions.load(*id).value_or(SessionRow()).credential != op.credential)

@@ -33,4 +33,16 @@ RecordChange KeyGeneration::save() const {
     return RecordChange({.kind = Kind::keys, .word = stage_word(stage), .amount = generation});
 }
 
+std::vector<FormerMetad> FormerMetad::load_all(const Records& records) {
+    std::vector<FormerMetad> found;
+    for (const DirectiveRow& row : rows_of(records, Kind::keys)) {
+        if (row.node) found.push_back({row.node, row.word, static_cast<uint16_t>(row.amount)});
+    }
+    return found;
+}
+
+RecordChange FormerMetad::save() const {
+    return RecordChange({.kind = Kind::keys, .node = node, .word = host, .amount = generation});
+}
+
 }  // namespace lumeofs::metad::record

@@ -4,10 +4,13 @@
 //   record         kind    word                             amount
 //   Format         format                                   number
 //   KeyGeneration  keys    "newest", "current" or "oldest"  generation
+//   FormerMetad    keys    its host; the node is its ID     generation
 // Pure.
 #pragma once
 
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "common/base/cluster_format.h"
 #include "metad/namespace/records/records.h"
@@ -34,6 +37,17 @@ struct KeyGeneration {
     Nanos since = 0;
 
     static std::optional<KeyGeneration> load(const Records& records, KeyStage stage);
+    RecordChange save() const;
+};
+
+// A host keeps its cluster.key when its metad is removed or replaced. The record is saved first, so
+// the metad may still be a member.
+struct FormerMetad {
+    NodeId node = {};
+    std::string host = {};
+    uint16_t generation = 0;  // the newest that it can have
+
+    static std::vector<FormerMetad> load_all(const Records& records);
     RecordChange save() const;
 };
 

@@ -15,6 +15,7 @@ SessionTable::SessionTable(Db& db, Totals& totals)
       insert_(db, "INSERT INTO session VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9)"),
       set_state_(db, "UPDATE session SET state=?2, fence=?3 WHERE id=?1"),
       set_lapsed_(db, "UPDATE session SET fence=?2, lapsed=?3 WHERE id=?1"),
+      set_credential_(db, "UPDATE session SET credential=?2 WHERE id=?1"),
       delete_(db, "DELETE FROM session WHERE id=?1"),
       load_slot_(db, "SELECT sequence, reply FROM slot WHERE session=?1 AND slot=?2"),
       save_slot_(db,
@@ -97,6 +98,10 @@ void SessionTable::set_fenced(SessionId id, uint64_t fence_number) {
 
 void SessionTable::set_lapsed(SessionId id, uint64_t fence_number, uint64_t lapsed) {
     set_lapsed_.run(id, fence_number, lapsed);
+}
+
+void SessionTable::set_credential(SessionId id, uint64_t credential) {
+    set_credential_.run(id, credential);
 }
 
 void SessionTable::set_ending(SessionId id) {

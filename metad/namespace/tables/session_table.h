@@ -46,6 +46,7 @@ public:
     void insert(const SessionRow& row);
     void set_fenced(SessionId id, uint64_t fence_number);
     void set_lapsed(SessionId id, uint64_t fence_number, uint64_t lapsed);
+    void set_credential(SessionId id, uint64_t credential);
     // The session ends: slots go, the row stays as `ending`.
     void set_ending(SessionId id);
     void remove(SessionId id);
@@ -69,6 +70,7 @@ private:
     Statement insert_;
     Statement set_state_;
     Statement set_lapsed_;
+    Statement set_credential_;
     Statement delete_;
     Statement load_slot_;
     Statement save_slot_;

@@ -7,6 +7,7 @@
 #include "common/base/words.h"
 #include "common/wire/id_map.h"
 #include "metad/namespace/state_machine.h"
+#include "metad/service/leader/export_rules.h"
 #include "metad/service/leader/porter.h"
 #include "metad/service/leader/volume_map.h"
 
@@ -34,9 +35,12 @@ Status narrow(StateMachine& state, const ExportRule& rule, wire::ExportT* export
     if (exported->of.empty()) exported->of = of;
     exported->read_only |= rule.read_only;
     // The map of a key never lets root in.
-    const bool squashes_all = rule.ids && rule.ids->first() > rule.ids->last();
-    if (rule.ids && (!exported->ids || squashes_all))
-        exported->ids = std::make_unique<wire::IdMap>(*rule.ids);
+    if (rule.squash == wire::Squash::everybody) {
+        exported->ids =
+            std::make_unique<wire::IdMap>(wire::squashing_all(wire::kNobodyId, wire::kNobodyId));
+    } else if (rule.squash != wire::Squash::nobody && !exported->ids) {
+        exported->ids = std::make_unique<wire::IdMap>(wire::squashing_root());
+    }
     return ok_status();
 }
 
@@ -97,14 +101,10 @@ Result<std::unique_ptr<wire::ExportT>> export_for(StateMachine& state,
         }
     }
     if (!rules.empty() && !(caller.login.is_set() && caller.role == Role::admin)) {
-        const auto rule = std::ranges::find_if(rules, [&](const ExportRule& one) {
-            const bool opens =
-                one.volume.empty() ? group == 0 || one.path == "/" : one.volume == volume;
-            return opens && Network::parse(one.network)->contains(address);
-        });
-        if (rule == rules.end()) {
+        const ExportRule* rule = matching_rule(rules, address, volume);
+        if (rule == nullptr) {
             return Status(Errc::acces,
-                          fmt::format("nothing{} is exported to {}: see \"exports\" of the metads",
+                          fmt::format("nothing{} is exported to {}: see `lumeofs export list`",
                                       group == 0 ? "" : " of " + volume,
                                       host_of(address)));
         }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Exports: what a session may use. Its credential says it, and so may a rule of the configuration
+// Exports: what a session may use. Its credential says it, and so may an export rule
 // for its network. Both hold: the narrower one counts.
 // single-thread: the metad loop.
 #pragma once
@@ -11,20 +11,12 @@
 #include "common/base/result.h"
 #include "common/env/transport.h"
 #include "common/wire/messages.h"
+#include "metad/namespace/records/export_table.h"
 
 namespace lumeofs::metad {
 
 class ClusterView;
 class StateMachine;
-
-struct ExportRule {
-    std::string network;  // as it was written
-    std::string path = "/";
-    bool read_only = false;
-    std::optional<wire::IdMap> ids = {};  // none: root stays root
-    std::string volume = {};              // "": `default`, and with the path / all others too
-};
-using ExportRules = std::vector<ExportRule>;  // the first that fits counts; none: no bounds
 
 // The directory at an absolute path. Links are not followed.
 Result<InodeId> directory_at(StateMachine& state, std::string_view path);

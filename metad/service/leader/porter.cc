@@ -29,6 +29,23 @@ Status check_in_force(const wire::CredentialT& key, Nanos now) {
     return why.empty() ? Status() : Status(Errc::acces, name_of(key) + " " + why);
 }
 
+std::vector<uint64_t> predecessors_of(ClusterReads& state, uint64_t credential) {
+    std::vector<uint64_t> found;
+    for (const wire::CredentialT* key = state.credential(credential);
+         key && key->replaces != 0 && key->replaces < key->id;
+         key = state.credential(key->replaces))
+        found.push_back(key->replaces);
+    return found;
+}
+
+bool have_same_origin(ClusterReads& state, uint64_t one, uint64_t other) {
+    const auto origin = [&state](uint64_t id) {
+        const std::vector<uint64_t> earlier = predecessors_of(state, id);
+        return earlier.empty() ? id : earlier.back();
+    };
+    return origin(one) == origin(other);
+}
+
 std::map<std::string, auth::ChunkdKey> chunkd_keys(ClusterReads& state) {
     std::map<std::string, auth::ChunkdKey> keys;
     for (const auto& [id, key] : state.credentials()) {
@@ -49,8 +66,17 @@ Status follow_generations(ClusterReads& state, auth::ClusterKeys& keys) {
     return keys.retire_below(generation_called(state, record::KeyStage::oldest));
 }
 
-Porter::Porter(Loop& loop, ClusterReads& state, auth::ClusterKeys& keys, RpcServer& server)
-    : loop_(loop), state_(state), keys_(keys), server_(server), timer_(loop) {
+Porter::Porter(Loop& loop,
+               ClusterReads& state,
+               const Consensus& consensus,
+               auth::ClusterKeys& keys,
+               RpcServer& server)
+    : loop_(loop),
+      state_(state),
+      consensus_(consensus),
+      keys_(keys),
+      server_(server),
+      timer_(loop) {
     keys_.gatekeeper = [this](const Hello& caller, const auto& from) {
         return admit(caller, from);
     };
@@ -76,8 +102,15 @@ Status Porter::check(const Hello& caller) {
 }
 
 Status Porter::admit(const Hello& caller, const std::string& address) {
-    LFS_TRY(check(caller));
     const wire::CredentialT* key = state_.credential(caller.login.credential);
+    if (Status refusal = check(caller); !refusal.is_ok()) {
+        if (key || consensus_.is_ready_leader()) return refusal;
+        // The key may be in entries that are not applied here yet.
+        const ConsensusStatus log = consensus_.status();
+        if (!log.last || (log.leader && log.applied >= log.last)) return refusal;
+        return Status(Errc::not_leader,
+                      "it cannot check this key until it has caught up with a leader");
+    }
     const auto has_caller = [&address](const std::string& text) {
         const std::optional<Network> network = Network::parse(text);
         return network && network->contains(address);

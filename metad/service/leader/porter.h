@@ -7,6 +7,7 @@
 
 #include "common/auth/keyrings.h"
 #include "common/rpc/key_renewal.h"
+#include "metad/consensus/consensus.h"
 #include "metad/namespace/records/cluster.h"
 #include "metad/namespace/state_reads.h"
 
@@ -15,6 +16,10 @@ namespace lumeofs::metad {
 std::string name_of(const wire::CredentialT& key);  // key 17 ("web")
 // Errc::acces if it is revoked, expired or used up.
 Status check_in_force(const wire::CredentialT& key, Nanos now);
+// The key that this one replaces, the key that one replaced, and so on.
+std::vector<uint64_t> predecessors_of(ClusterReads& state, uint64_t credential);
+// Such keys have the same rights, so a session may move between them.
+bool have_same_origin(ClusterReads& state, uint64_t one, uint64_t other);
 // Of those that have not been revoked, by their addresses.
 std::map<std::string, auth::ChunkdKey> chunkd_keys(ClusterReads& state);
 uint16_t generation_called(ClusterReads& state, record::KeyStage stage);  // 0: none
@@ -23,7 +28,11 @@ Status follow_generations(ClusterReads& state, auth::ClusterKeys& keys);
 class Porter {
 public:
     // It answers for `keys` while it lives.
-    Porter(Loop& loop, ClusterReads& state, auth::ClusterKeys& keys, RpcServer& server);
+    Porter(Loop& loop,
+           ClusterReads& state,
+           const Consensus& consensus,
+           auth::ClusterKeys& keys,
+           RpcServer& server);
     ~Porter();
 
     // Of one who has logged in: his key still counts.
@@ -36,6 +45,7 @@ private:
 
     Loop& loop_;
     ClusterReads& state_;
+    const Consensus& consensus_;
     auth::ClusterKeys& keys_;
     RpcServer& server_;
     KeyRenewal renewal_;

@@ -5,8 +5,7 @@
 
 namespace lumeofs::client_test {
 
-std::unique_ptr<TestClient> Locked::mount(const auth::Token& key) {
-    ClientOptions options;
+std::unique_ptr<TestClient> Locked::mount(const auth::Token& key, ClientOptions options) {
     options.keys = std::make_shared<auth::TokenKeys>(auth::Tokens{key});
     options.subdir_is_in_export = true;
     auto client = std::make_unique<TestClient>(*this, last_client, options);

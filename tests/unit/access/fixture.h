@@ -17,8 +17,12 @@ struct Locked : Cluster {
 
     auth::Token token(const Json& arguments) { return servers().make_token(arguments); }
     ApiAnswer order(const ApiRequest& request) { return servers().order(request); }
+    bool reports(std::string_view text) {
+        return order({"GET", "/cluster/status"}).json["problems"].compact().find(text) !=
+               std::string::npos;
+    }
     // Started.
-    std::unique_ptr<TestClient> mount(const auth::Token& key);
+    std::unique_ptr<TestClient> mount(const auth::Token& key, ClientOptions options = {});
     std::string address_of(uint64_t chunkd) { return servers().of(chunkd)->chunkd->address(); }
 };
 

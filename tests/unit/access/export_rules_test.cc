@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+// Export rules hold under every leader (X1), whether they come from files or from commands.
+#include "metad/service/leader/export_rules.h"
+
+#include "common/base/release.h"
+#include "common/base/words.h"
+#include "tests/unit/access/fixture.h"
+
+namespace lumeofs {
+namespace {
+
+Release& access_release() {
+    static Release release{"simulated", kOldestFormat, kNewestFormat};
+    return release;
+}
+
+}  // namespace
+
+// Replaces common/base/own_release.cc.
+const Release& own_release() { return access_release(); }
+
+}  // namespace lumeofs
+
+namespace lumeofs::client_test {
+namespace {
+
+using metad::ExportRules;
+
+const ExportRules kElsewhere = {{"192.168.0.0/16"}}, kNearby = {{"10.0.0.0/8"}};
+
+struct ThreeFiles : Locked {
+    ThreeFiles() : Locked(1, 3) {}
+
+    void reload(size_t i, const ExportRules& rules) {
+        servers().metad(i).metad->set_exports(rules);
+        run_for(20 * kSecond);
+    }
+    bool admits_under(size_t i) {
+        REQUIRE(order({"POST", "/raft/transfer-leadership", {{"to", i + 1}}}).is_ok());
+        run_for(kSecond);
+        REQUIRE(leader() == i);
+        Intruder client(*this, key);
+        const Errc entered = client.enter();
+        REQUIRE((entered == Errc::ok || entered == Errc::acces));
+        client.tell(wire::CloseSessionT());
+        return entered == Errc::ok;
+    }
+
+    const auth::Token key = token({{"name", "web"}, {"root", true}});
+};
+
+struct InFormat2 {
+    InFormat2() { access_release().newest_format = 2; }
+    ~InFormat2() { access_release().newest_format = kNewestFormat; }
+};
+
+TEST_CASE_FIXTURE(ThreeFiles, "export rules: those of one file hold under every leader") {
+    REQUIRE(admits_under(2));
+    reload(0, kElsewhere);
+    for (const size_t i : {2U, 1U, 0U}) CHECK(!admits_under(i));
+    reload(1, kElsewhere);
+    CHECK(!reports("CONFIG_"));
+    reload(1, kNearby);
+    CHECK(reports("differ from the file of master-1"));
+    CHECK(admits_under(0));
+    reload(1, kElsewhere);
+    reload(0, {});
+    CHECK(!admits_under(0));
+    reload(1, {});
+    CHECK(admits_under(2));
+}
+
+TEST_CASE_FIXTURE(ThreeFiles,
+                  "export rules: they survive the replacement of the host with the file") {
+    reload(0, kElsewhere);
+    REQUIRE(!admits_under(1));
+    empty_metad(0);
+    run_for(20 * kSecond);
+    REQUIRE(order({"POST", "/raft/members/1/readmit"}).is_ok());
+    run_for(20 * kSecond);
+    CHECK(!admits_under(0));
+}
+
+TEST_CASE_FIXTURE(ThreeFiles,
+                  "export rules: commands reach running mounts and override the files") {
+    reload(0, kNearby);
+    const auto client = mount(key);
+    REQUIRE(order({"PUT", "/exports", {{"network", "10.0.0.0/16"}, {"ro", true}}}).is_ok());
+    run_for(20 * kSecond);
+    CHECK(client->create("a").code() == Errc::rofs);
+    CHECK(reports("CONFIG_OVERRIDDEN"));
+    change_leader();
+    run_for(20 * kSecond);
+    CHECK(client->create("a").code() == Errc::rofs);
+    reload(0, kNearby);
+    REQUIRE(order({"POST", "/exports/reset"}).json["items"].items().size() == 1);
+    run_for(3 * kBeat);
+    CHECK(client->create("a").is_ok());
+}
+
+TEST_CASE_FIXTURE(ThreeFiles, "export rules: invalid and risky changes are refused") {
+    const auto client = mount(key);
+    const auto put = [this](const Json& rule) { return order({"PUT", "/exports", rule}).status; };
+    CHECK(put({{"network", "10.0.0.0/33"}}) == 400);
+    CHECK(put({{"network", "10.0.0.0/8"}, {"path", "/a/../b"}}) == 400);
+    CHECK(put({{"network", "10.0.0.0/8"}, {"ro", "ture"}}) == 400);
+    CHECK(put({{"network", "10.0.0.0/8"}, {"path", "/absent"}}) == 404);
+    CHECK(put({{"network", "192.168.0.0/16"}}) == 409);
+    CHECK(put({{"network", "192.168.0.0/16"}, {"anyway", true}}) == 200);
+    CHECK(order({"DELETE", "/exports", {{"network", "10.0.0.0/8"}}}).status == 404);
+    CHECK(order({"DELETE", "/exports", {{"network", "192.168.0.0/16"}}}).status == 409);
+    CHECK(order({"POST", "/exports/reset"}).status == 409);
+    CHECK(!admits_under(1));
+}
+
+TEST_CASE("export rules: format 2 reports a difference, and gives them to a new metad") {
+    const InFormat2 old;
+    ThreeFiles c;
+    REQUIRE(c.admits_under(0));
+    c.reload(0, kElsewhere);
+    CHECK(c.reports("differ from the file of master-2, master-3"));
+    CHECK(c.order({"PUT", "/exports", {{"network", "10.0.0.0/8"}}}).status == 409);
+    Intruder host(c, c.token({{"role", "metad"}}));
+    CHECK(host.api(host.leader(), "POST", "/login/join").json["config"]["exports"].items().size() ==
+          1);
+    access_release().newest_format = kNewestFormat;
+    REQUIRE(c.order({"POST", "/upgrade/finish"}).is_ok());
+    c.run_for(2 * kBeat);
+    CHECK(!c.admits_under(2));
+}
+
+TEST_CASE("export rules: a shadowed rule never matches, and a rule that is put always can") {
+    const char* networks[] = {"::/0", "10.0.0.0/8", "10.1.0.0/17", "10.1.0.1", "10.1.128.0/17"};
+    const char* volumes[] = {"", "default", "v"};
+    size_t shadowed = 0;
+    for (uint64_t seed = 1; seed <= 300; ++seed) {
+        CAPTURE(seed);
+        Prng random(seed);
+        const auto any_rule = [&] {
+            return metad::ExportRule{networks[random.next() % 5],
+                                     random.chance(1, 2) ? "/" : "/a",
+                                     false,
+                                     {},
+                                     volumes[random.next() % 3]};
+        };
+        ExportRules rules = {any_rule(), any_rule(), any_rule()};
+        const metad::ExportRule added = any_rule();
+        metad::put_rule(rules, added);
+        const auto shadowing = metad::shadowing_rules(rules);
+        std::set<const metad::ExportRule*> matched;
+        for (const char* address :
+             {"[fd00::1]:1", "10.2.0.1:1", "10.1.0.2:1", "10.1.0.1:1", "10.1.128.1:1"}) {
+            for (const char* volume : {"default", "v", "w"})
+                matched.insert(metad::matching_rule(rules, address, volume));
+        }
+        for (size_t i = 0; i < rules.size(); ++i) {
+            CHECK(matched.contains(&rules[i]) == !shadowing[i]);
+            CHECK(!(rules[i] == added && shadowing[i]));
+            shadowed += shadowing[i] ? 1U : 0U;
+        }
+    }
+    CHECK(shadowed > 0);
+    CHECK(metad::normal_export_path("//a/./..b/") == "/a/..b");
+    CHECK(!metad::normal_export_path("a"));
+}
+
+}  // namespace
+}  // namespace lumeofs::client_test
