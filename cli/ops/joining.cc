@@ -2,7 +2,7 @@
 // The first key of a host: `init` makes the cluster's, and `join` takes one for a token.
 // Somebody who names places (--etc, --data) or a node, or has a configuration already, gets the
 // files of one daemon here, and starts it himself. All others get a running host (host_setup.cc).
-// No key or configuration that is there is replaced here.
+// No key or configuration that is there is replaced here, except a key by its successor.
 #include "cli/ops/joining.h"
 
 #include <sys/stat.h>
@@ -164,6 +164,17 @@ Result<Invitation> read_invitation(Call& call) {
     return invitation;
 }
 
+bool replaces_key_in(const std::string& file, const Invitation& invitation) {
+    const auth::Token& token = invitation.token;
+    const Result<auth::Tokens> old = auth::read_key_file(file, {token.role});
+    if (!old || old->front().cluster_id_high != token.cluster_id_high ||
+        old->front().cluster_id_low != token.cluster_id_low)
+        return false;
+    const ApiAnswer own =
+        AdminClient(invitation.metads, token).ask_leader({"POST", "/login/renew"});
+    return std::ranges::count(own.json["replaces"].items(), old->front().id, &Json::number) != 0;
+}
+
 Result<Json> join(Call& call) {
     auth::forbid_cores();
     LFS_ASSIGN(const Invitation invitation, read_invitation(call));
@@ -172,6 +183,11 @@ Result<Json> join(Call& call) {
     if (token.role == Role::join) return join_daemon(call, etc, invitation);
     LFS_TRY(refuse_host_options(call, format("this key has the role {}", role_name(token.role))));
     const std::string file = auth::key_file_of(token.role, etc);
+    if (replaces_key_in(file, invitation)) {
+        LFS_TRY(auth::write_key_file(file, {token}));
+        return saying(file +
+                      " was replaced. Running mounts change over with: lumeofs upgrade mount");
+    }
     LFS_TRY(check_absent(file));
     // A host may be prepared while the cluster is out of its reach.
     const ApiAnswer tried =

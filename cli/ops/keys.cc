@@ -24,12 +24,34 @@ std::string copies_text(const Json& keys, std::string_view fate) {
 std::string generations_text(const Json& keys) {
     const uint64_t current = keys["current"].number(), oldest = keys["oldest"].number();
     std::string text = format("generation {} is in use\n", current);
+    for (const Json& former : keys["former_metads"].items()) {
+        text += format("{}, which ran {}, still has generation {}\n",
+                       printable(former["host"].text()),
+                       former["id"].text(),
+                       former["generation"].text());
+    }
     if (oldest == current) return text;
     text += format("generations from {} on remain valid until `lumeofs key retire`\n", oldest);
     for (const Json& who : keys["behind"].items())
         text += format("   not renewed yet: {}\n", printable(who.text()));
     return text + copies_text(keys, "Any other copy needs `lumeofs key renew --key FILE` first");
 }
+
+// The leader may be in another time zone, so a date is resolved here.
+ApiAnswer ask_about_token(Call& call, std::string_view route) {
+    if (call["which"].text().starts_with("lfs1."))  // it would stand in the audit log
+        return api_error(
+            400, "bad_request", "give its id or its name, not the secret", "lumeofs token list");
+    ApiRequest asked = call.request(route);
+    if (const std::string expires = call["expires"].text(); looks_like_date(expires)) {
+        const Result<Nanos> date = parse_date(expires);
+        if (!date) return api_error(date.status());
+        asked.arguments.set("expires", date_text(*date));
+    }
+    return call.ask(asked);
+}
+
+}  // namespace
 
 // The second question tells the cluster that the file is written.
 ApiAnswer renew_key_file(Call& call) {
@@ -47,8 +69,6 @@ ApiAnswer renew_key_file(Call& call) {
     if (!noted.is_ok()) return noted;
     return {200, {{"message", format("{} has generation {}", call.key_file(), key->generation)}}};
 }
-
-}  // namespace
 
 int print_token(Call& call) {
     if (!call.key() || call.key()->id == 0) {
@@ -77,14 +97,32 @@ int create_token(Call& call) {
                        : "On its host: lumeofs join TOKEN");
         return key["token"].text() + "\n";
     };
-    ApiRequest request = call.request(
-        "POST /tokens name role export ro root as uids net expires max_ops uses volume mirror");
-    if (looks_like_date(call["expires"].text())) {  // the leader may be in another time zone
-        const Result<Nanos> date = parse_date(call["expires"].text());
-        if (!date) return call.complain(api_error(date.status()));
-        request.arguments.set("expires", date_text(*date));
-    }
-    return call.tell(call.ask(request), show);
+    const std::string_view route =
+        "POST /tokens name role export ro root as uids net expires max_ops uses volume mirror";
+    return call.tell(ask_about_token(call, route), show);
+}
+
+int extend_token(Call& call) {
+    return call.tell(ask_about_token(call, "POST /tokens/*/extend expires"), [](const Json& key) {
+        return format("key {} (\"{}\") {}\n",
+                      key["id"].text(),
+                      key["name"].text(),
+                      key["expires_at"].is_null() ? "never expires"
+                                                  : "expires on " + key["expires_at"].text());
+    });
+}
+
+int replace_token(Call& call) {
+    return call.tell(ask_about_token(call, "POST /tokens/*/replace expires"), [](const Json& key) {
+        fmt::print(stderr,
+                   "key {} (\"{}\") created. On its hosts: lumeofs join TOKEN{}\nThen revoke the "
+                   "old key: lumeofs token revoke {}\n",
+                   key["id"].text(),
+                   key["name"].text(),
+                   key["role"].text() == "client" ? " && lumeofs upgrade mount" : "",
+                   key["replaces"].text());
+        return key["token"].text() + "\n";
+    });
 }
 
 int list_tokens(Call& call) {
@@ -95,11 +133,7 @@ int list_tokens(Call& call) {
 }
 
 int revoke_token(Call& call) {
-    if (call["which"].text().starts_with("lfs1.")) {  // it would stand in the audit log
-        return call.complain(api_error(
-            400, "bad_request", "give its id or its name, not the secret", "lumeofs token list"));
-    }
-    return call.tell("DELETE /tokens/*", [](const Json& key) {
+    return call.tell(ask_about_token(call, "DELETE /tokens/*"), [](const Json& key) {
         return format("key {} (\"{}\") is revoked\n", key["id"].text(), key["name"].text());
     });
 }
