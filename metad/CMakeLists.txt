@@ -9,7 +9,7 @@ lumeo_room(metad_service metad/service UNITS 4 LAYERS repair sessions chunks lea
 lumeo_room(metad_backup metad/backup LINKS lumeo_consensus lumeo_namespace lumeo_backup lumeo_admin)
 lumeo_room(metad_jobs metad/jobs UNITS 2 LAYERS restore snapshots volumes base
     LINKS lumeo_metad_service lumeo_admin)
-lumeo_room(metad_admin metad/admin UNITS 5 LAYERS routes health LINKS lumeo_metad_jobs lumeo_metad_backup)
+lumeo_room(metad_admin metad/admin UNITS 5 LAYERS routes health history LINKS lumeo_metad_jobs lumeo_metad_backup)
 lumeo_room(metad metad LINKS lumeo_metad_admin lumeo_config)
 add_library(lumeo_metad_main OBJECT main.cc)  # also for tests/system/upgrade
 target_link_libraries(lumeo_metad_main PUBLIC lumeo_metad)

@@ -215,7 +215,7 @@ void Trouble::damage_file(Process& process) {
     std::map<std::string, std::vector<std::string>> kinds;  // by directory and kind of name
     for (const std::string& path : disk.files()) {
         if (disk.size_of(path) == 0) continue;
-        std::string kind = path;
+        std::string kind = path.starts_with("/data/history/") ? "history" : path;
         while (!kind.empty() && std::isxdigit(static_cast<unsigned char>(kind.back())) != 0) {
             kind.pop_back();
         }

@@ -1,37 +1,98 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "metad/admin/health/series.h"
+#include "metad/admin/history/series.h"
 
 #include <doctest/doctest.h>
 
 namespace lumeofs::metad {
+namespace {
 
-TEST_CASE("a point of the series tells of its own step, and an hour is kept") {
+struct MeasuredSeries {
+    MeasuredSeries() {
+        reading.wall = 20'000 * kDay;
+        series.measure(reading);
+    }
+    void step(Nanos time = Series::kStep) {
+        reading.now += Series::kStep;
+        reading.wall += time;
+        series.measure(reading);
+    }
+    std::vector<Json> points(Nanos span, std::string_view server = "") const {
+        return series.points(server, span, reading.wall);
+    }
+
     Series series;
     Series::Reading reading;
-    const auto step = [&](int requests, Nanos each) {
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(MeasuredSeries, "series: a point covers its own step, and an hour is kept") {
+    const auto serve = [&](int requests, Nanos each) {
         for (int i = 0; i < requests; ++i) reading.requests.add(each);
-        reading.wall = reading.now += Series::kStep;
-        series.measure(reading);
-        return series.after(0).back();
+        step();
+        return points(kHour).back();
     };
-    series.measure(reading);
-    CHECK(step(1'000, kSecond)["p50_ms"].real() > 500);
-    const Json quick = step(50, kMillisecond);
+    CHECK(serve(1'000, kSecond)["p50_ms"].real() > 500);
+    const Json quick = serve(50, kMillisecond);
     CHECK(quick["ops_per_s"].real() == 5);
     CHECK(quick["p99_ms"].real() < 2);
-    CHECK(step(0, 0)["p50_ms"].is_null());
-    for (int i = 0; i < 400; ++i) step(1, kMillisecond);
-    CHECK(series.after(0).size() == 360);
+    CHECK(serve(0, 0)["p50_ms"].is_null());
+    for (int i = 0; i < 400; ++i) step();
+    CHECK(points(kHour).size() == 360);
 }
 
-TEST_CASE("a follower's series goes on when the leader's clock is set back") {
-    Series leader, follower;
-    for (const int clock_ms : {100, 200, 300, 150, 160, 160}) {
-        leader.add({{"clock_ms", clock_ms}});
-        for (const Json& point : leader.after(follower.newest_ms())) follower.add(point);
-        CHECK(Json(follower.after(0)).compact() == Json(leader.after(0)).compact());
+TEST_CASE_FIXTURE(MeasuredSeries,
+                  "series: a summary has the mean rate, worst latency and last size") {
+    constexpr uint64_t kPebibyte = uint64_t{1} << 50;
+    for (const uint64_t value : {10u, 60u, 20u}) {
+        reading.servers["datanode-1"] = {{"read_mbps", value}, {"io_latency_ms", value}};
+        reading.usage = {{"stored_bytes", kPebibyte + value}};
+        step();
     }
-    CHECK(follower.after(0).size() == 3);
+    step(3 * kDay);  // the cluster was off
+    for (const Nanos span : {7 * kDay, 365 * kDay}) {
+        const std::vector<Json> own = points(span, "datanode-1");
+        REQUIRE(own.size() == 2);
+        CHECK(own[0]["read_mbps"].real() == 30);
+        CHECK(own[0]["io_latency_ms"].real() == 60);
+        CHECK(own[0]["free_bytes"].is_null());
+        CHECK(points(span)[0]["stored_bytes"].number() == kPebibyte + 20);
+    }
+    CHECK(points(kHour, "datanode-11").empty());
+}
+
+TEST_CASE_FIXTURE(MeasuredSeries,
+                  "series: a year is kept in bounded space, despite a wrong clock") {
+    for (int i = 0; i < 400 * 4; ++i) step(6 * kHour);
+    size_t lines = 0;
+    for (const Series::Tier& tier : series.tiers()) lines += tier.journal.lines().size();
+    CHECK(lines == 360 + 288 + 744 + 732);
+    for (const Nanos jump : {3'000 * kDay, -3'000 * kDay, -9'000 * kDay, 9'000 * kDay}) {
+        step(jump);
+        step();
+    }
+    const std::vector<Json> year = points(365 * kDay);
+    CHECK(year.size() >= 729);
+    CHECK(year.front()["clock_ms"].number() < (reading.wall - 364 * kDay) / kMillisecond);
+    CHECK(year.back()["clock_ms"].number() == reading.wall / kMillisecond);
+}
+
+TEST_CASE_FIXTURE(MeasuredSeries,
+                  "series: whole points can be copied after the clock is set back") {
+    Series follower;
+    reading.servers["master-1"] = {{"request_p99_ms", 1.5}};
+    uint64_t newest = 0;
+    for (const Nanos time : {10, 10, 10, -15, 1}) {
+        step(time * kMinute);
+        for (const Json& point : series.whole_points_after(newest, reading.wall)) {
+            CHECK(point["servers"].compact() == R"({"master-1":[null,null,null,1.5,null]})");
+            follower.add_whole_point(point, reading.wall);
+            newest = point["clock_ms"].number();
+        }
+        CHECK(Json(follower.points("", kHour, reading.wall)).compact() ==
+              Json(points(kHour)).compact());
+    }
+    CHECK(points(kHour).size() == 3);
 }
 
 }  // namespace lumeofs::metad

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/admin/history/event_log.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "common/base/text.h"
+#include "common/base/words.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr size_t kEventTextMax = 600, kEventFieldMax = 200;
+
+Json event_json(const Journal::Line& line) {
+    Json event = {{"at", date_text(line.at)}, {"clock_ms", line.at / kMillisecond}};
+    std::string_view rest = line.text;
+    event.set("node_id", take_field(rest, '\t'));
+    event.set("code", take_field(rest, '\t'));
+    event.set("subject", Json::unless_empty(take_field(rest, '\t')));
+    event.set("text", take_field(rest, '\t'));
+    return event.set("request", Json::unless_empty(take_field(rest, '\t')));
+}
+
+}  // namespace
+
+// Events of the same instant get distinct times, which keep them apart and in order.
+void EventLog::record(const Event& event, Nanos now) {
+    Nanos at = now;
+    for (const Journal& journal : journals_) {
+        const auto later = journal.lines().lower_bound({now + kMillisecond});
+        if (later != journal.lines().begin()) at = std::max(at, std::prev(later)->first.at + 1);
+    }
+    add(event, at, now);
+}
+
+void EventLog::add_listed(const std::string& node, const Json& item, Nanos now) {
+    add({node, item["code"].text(), item["subject"].text(), item["text"].text()},
+        static_cast<Nanos>(item["clock_ms"].number() * kMillisecond),
+        now);
+}
+
+void EventLog::add(const Event& event, Nanos at, Nanos now) {
+    auto& [problems, commands, leaders] = journals_;
+    Journal& journal = event.code == "ORDER"    ? commands
+                       : event.code == "LEADER" ? leaders
+                                                : problems;
+    journal.add({at,
+                 fmt::format("{}\t{}\t{}\t{}\t{}",
+                             event.node,
+                             excerpt(event.code),
+                             excerpt(event.subject, kEventFieldMax),
+                             excerpt(event.text, kEventTextMax),
+                             excerpt(event.request, kEventFieldMax))},
+                now);
+}
+
+ApiAnswer EventLog::list(const Query& query) const {
+    const std::string prefix = query.node.empty() ? "" : query.node + "\t";
+    std::vector<const Journal::Line*> found;
+    for (const Journal& journal : journals_) {
+        if (!query.kind.empty() && query.kind != journal.name()) continue;
+        const size_t enough = found.size() + query.limit + 1;
+        auto line = std::reverse_iterator(journal.lines().lower_bound({query.before}));
+        for (; line != journal.lines().rend() && found.size() < enough; ++line) {
+            if (line->first.text.starts_with(prefix)) found.push_back(&line->first);
+        }
+    }
+    std::ranges::sort(found, [](const auto* a, const auto* b) { return *a > *b; });
+    size_t count = std::min<size_t>(found.size(), query.limit);
+    const bool has_more = count < found.size();
+    // Two metads can use the same time, and a page must not end between those events.
+    while (has_more && count > 1 && found[count - 1]->at == found[count]->at) --count;
+    std::vector<Json> items(count);
+    for (size_t i = 0; i < count; ++i) items[i] = event_json(*found[i]);
+    return api_list(items, has_more ? static_cast<uint64_t>(found[count - 1]->at) : 0);
+}
+
+}  // namespace lumeofs::metad
