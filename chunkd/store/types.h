@@ -241,7 +241,9 @@ struct DiskInfo {
     uint64_t file_system = 0;  // DiskSpace::file_system
     bool missing = false;      // it has failed because it was not mounted at startup
     bool draining = false;
-    bool removed = false;  // only its number is left, so that the other disks keep theirs
+    bool removed = false;         // only its number is left, so that the other disks keep theirs
+    Nanos scrubbed_at = 0;        // wall clock at the end of the last complete scrub; 0 = never
+    uint64_t scrubbed_bytes = 0;  // since the start
 };
 
 // The work of a disk in one direction. The time of writes is that of a batch with its sync.

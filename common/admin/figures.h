@@ -2,7 +2,7 @@
 // What a program has counted, as answers: the times of its requests, and its metrics.
 //
 // A daemon only copies its numbers. The asker makes Prometheus' text of them (common/prometheus).
-// Labels never name a client, a chunk or a path of the file system: they would have no bound.
+// A metric whose labels name clients, owners or paths covers a bounded number of them.
 // single-thread: the loop.
 #pragma once
 

@@ -21,6 +21,17 @@ void Scrub::load_position() {
     const Result<Bytes> text = read_file(files_, health_.dir() + "/scrub", 32);
     saved_ = text ? parse_number(as_text(*text)).value_or(0) : 0;
     chunk_ = ChunkId{saved_};
+    const Result<Bytes> time = read_file(files_, health_.dir() + "/scrubbed", 32);
+    const uint64_t seconds = time ? parse_number(as_text(*time)).value_or(0) : 0;
+    if (seconds < INT64_MAX / kSecond) completed_at_ = static_cast<Nanos>(seconds) * kSecond;
+}
+
+void Scrub::note_completion() {
+    completed_at_ = loop_.wall_now();
+    if (std::abs(completed_at_ - saved_completion_) < kMinute) return;
+    saved_completion_ = completed_at_;
+    const std::string text = std::to_string(completed_at_ / kSecond);
+    files_.save_hint(health_.dir() + "/scrubbed", Bytes(text.begin(), text.end()));
 }
 
 void Scrub::save_position() {
@@ -49,6 +60,7 @@ void Scrub::step(const std::function<void(const ScrubProgress&)>& done) {
     progress.round_done = go_on(std::clamp(end - block_, 1u, kScrubBlocks), &progress.blocks, bad);
     progress.bad_blocks = static_cast<uint32_t>(bad.size()) + (id && !chunk ? 1 : 0);
     if (progress.round_done) save_position();
+    if (progress.round_done && health_.ok()) note_completion();
     done(progress);
 }
 
@@ -91,6 +103,7 @@ Status Scrub::verify(Chunk& chunk, uint32_t max, uint32_t* looked_at, std::vecto
         if (status.code() != Errc::corrupt) LFS_TRY(status);
         for (uint32_t block : bad) out.push_back({chunk.meta.chunk, block, health_.disk()});
         block_ += count;
+        verified_bytes_ += into.size();
         *looked_at += count;
     }
     if (block_ >= end) block_ = 0;
