@@ -5,6 +5,7 @@
 
 const EVERY_MS = 2000;
 const HIDDEN_EVERY_MS = 10000; // a tab in the background needs only its title
+const RETRY_MS = 6000;
 const OVERDUE_MS = 7000; // the server itself gives up on its daemon after 5 s
 const GIVE_UP_MS = 15000;
 
@@ -28,15 +29,18 @@ export function ask(path, every = EVERY_MS) {
   return question;
 }
 
-// A list of up to so many pages. `value.next` is set if more would follow.
-export function askPages(path, { pages = 10, after, every } = {}) {
+// A list of up to so many pages, or until it has `enough` items. `value.next` is set if more would follow.
+export function askPages(path, { pages = 10, enough = Infinity, after, every } = {}) {
   const page = ask(after ? `${path}&after=${encodeURIComponent(after)}` : path, every);
-  if (!page.value?.next || pages === 1) return page;
-  const rest = askPages(path, { pages: pages - 1, after: page.value.next, every });
+  if (!page.value?.next || pages === 1 || page.value.items.length >= enough) return page;
+  const rest = askPages(path,
+    { pages: pages - 1, enough: enough - page.value.items.length, after: page.value.next, every });
   if (!rest.value) return rest;
   const items = [...page.value.items, ...rest.value.items];
-  return { ...page, value: { items, next: rest.value.next } };
+  return { ...page, value: { ...page.value, items, next: rest.value.next } };
 }
+
+export const needsToken = (error) => ["token_required", "forbidden"].includes(error?.code);
 
 // No answer came, so the last one is the best there is. Any other error is an answer.
 export const isSilence = (error) => ["silent", "unreachable", "busy"].includes(error?.code);
@@ -65,7 +69,8 @@ function sendDue() {
   const now = performance.now();
   for (const [path, question] of questions) {
     if (question.sent === undefined) {
-      const every = document.hidden ? HIDDEN_EVERY_MS : question.every;
+      const usual = question.error ? Math.min(question.every, RETRY_MS) : question.every;
+      const every = Math.max(usual, document.hidden ? HIDDEN_EVERY_MS : 0);
       if (now - question.ended >= every) send(path, question);
     } else if (now - question.sent > OVERDUE_MS && !isSilence(question.error)) {
       question.error = { code: "silent", message: `${location.host} does not respond` };

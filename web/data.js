@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// The data: files in trouble by their paths, the work that goes on, and quotas.
+// The data: files in trouble by their paths, and the work that goes on.
 import { ask, askPages } from "./api.js";
 import { h } from "./dom.js";
 import {
-  answer, choices, fields, fill, nodeLink, note, section, state, table, task, tile,
+  answer, choices, fields, nodeLink, note, section, state, table, task, tile,
 } from "./parts.js";
 import { count, figure, size, whole } from "./words.js";
 
@@ -24,6 +24,13 @@ function counts(data) {
     trouble("Bad blocks", data.corrupt, "warn", "await repair"));
 }
 
+function fileOf({ file, length_bytes }) {
+  if (file.path) return h("span.path", file.path);
+  if (file.inode === "0") return h("span.small", "kept by a clone or a snapshot");
+  const why = length_bytes ? "deleted, or path not found" : "unnamed and empty, such as a spare for new files";
+  return h("span.small", `${why} (inode ${file.inode})`);
+}
+
 function chunkTable({ items, next }, query) {
   const copy = (one) =>
     h("span.copy-at", nodeLink(one.node),
@@ -31,7 +38,7 @@ function chunkTable({ items, next }, query) {
   const none = next || query.after ? "None in this part of the list." : "There are none.";
   return [
     table(items, {
-      File: ({ file }) => h("span.path", file.path ?? `inode ${file.inode}`),
+      File: fileOf,
       "#Index": (chunk) => chunk.index,
       State: (chunk) => state(chunk.state),
       "#Size": (chunk) => size(chunk.length_bytes),
@@ -87,27 +94,11 @@ function upkeep(tasks) {
       h("div.card.work", h("div.top", nodeLink(one.id), state(one.state)), task(one)))));
 }
 
-function quotas({ items, next }) {
-  const used = (now, limit, text) => limit
-    ? h("div.space", fill("Quota used", (100 * now) / limit), `${text(now)} of ${text(limit)}`)
-    : text(now);
-  return [
-    table(items, {
-      Directory: (one) => h("span.path", one.path),
-      State: (one) => state(one.state, { ok: "good", full: "bad" }[one.state] ?? "warn"),
-      Bytes: (one) => used(one.used_bytes, one.limit_bytes ?? one.soft_bytes, size),
-      Inodes: (one) => used(one.used_inodes, one.limit_inodes ?? one.soft_inodes, whole),
-    }, "No directory has a quota."),
-    next && h("p.more", h("code", "lumeofs quota list"), " shows the rest."),
-  ];
-}
-
 export function data({ status }, { query }) {
   if (!status.raft) return note("Unavailable until a leader is elected.");
   return [
     counts(status.data),
     upkeep(status.tasks),
     files(status.data, query),
-    section("Quotas", answer(ask("/quotas", SELDOM_MS), quotas)),
   ];
 }

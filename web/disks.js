@@ -3,7 +3,7 @@
 import { ask } from "./api.js";
 import { h } from "./dom.js";
 import { answer, choices, fill, nodeLink, section, state, table, tile } from "./parts.js";
-import { count, millis, size, whole } from "./words.js";
+import { count, millis, size, span, whole } from "./words.js";
 
 const EVERY_MS = 5000; // the leader asks every chunk server
 
@@ -30,11 +30,19 @@ function summary(items) {
       small(slowest?.p99_ms ? `on ${slowest.node_id}` : "no recent I/O")));
 }
 
-function diskTable(items) {
+// The age is by the cluster's clock, which may differ from the browser's.
+function scrubAge(disk, status) {
+  if (!disk.scrubbed_at) return disk.reads == null ? null : "not yet";
+  const seconds = Math.max(0, (new Date(status.as_of ?? Date.now()) - new Date(disk.scrubbed_at)) / 1000);
+  return h("time", { datetime: disk.scrubbed_at, title: disk.scrubbed_at }, `${span(seconds)} ago`);
+}
+
+function diskTable(items, { status, nodes }) {
+  const hosts = new Map(nodes.value?.items.map((node) => [node.id, node.host_name]));
   const latency = (key) => (disk) => (disk[key] ? millis(disk[key]) : null);
   const total = (key) => (disk) => (disk[key] == null ? null : whole(disk[key]));
   return table(items, {
-    Server: (disk) => [nodeLink(disk.node_id), h("div.small", disk.host)],
+    Server: (disk) => [nodeLink(disk.node_id), h("div.small.text", hosts.get(disk.node_id) ?? disk.host)],
     Path: (disk) => h("span.path", disk.path),
     State: (disk) => state(disk.state, { ok: "good", failed: "bad" }[disk.state] ?? "warn"),
     Space: (disk) => (disk.total_bytes
@@ -46,27 +54,28 @@ function diskTable(items) {
     "#Writes": total("writes"),
     "#p50": latency("p50_ms"),
     "#p99": latency("p99_ms"),
+    "#Scrubbed": (disk) => scrubAge(disk, status),
   }, "No chunk server has reported its disks.");
 }
 
 function metadTable({ items }) {
   return table(items.filter((node) => node.role === "metad"), {
     Server: (node) => nodeLink(node.id),
-    Host: (node) => node.host,
+    Host: (node) => node.host_name ?? node.host,
     State: (node) => state(node.state),
     "#Log sync p99": (node) => (node.io_latency_ms ? millis(node.io_latency_ms) : null),
   });
 }
 
-export function disks({ nodes }, { query }) {
+export function disks(cluster, { query }) {
   const order = Object.hasOwn(ORDERS, query.get("by")) ? query.get("by") : "server";
   const links = Object.keys(ORDERS).map((name) => [name, `#/disks?by=${name}`]);
   return answer(ask("/stats/disks", EVERY_MS), ({ items }) => [
     summary(items),
     section(["Disks of chunk servers", choices("Order of disks", order, links)],
-      diskTable([...items].sort(ORDERS[order])),
+      diskTable([...items].sort(ORDERS[order]), cluster),
       h("p.more", "Latencies cover the last minute, and reads and writes the time since the server " +
         "started. The bar includes reserved space and other programs' files.")),
-    section("Disks of metadata servers", answer(nodes, metadTable)),
+    section("Disks of metadata servers", answer(cluster.nodes, metadTable)),
   ]);
 }

@@ -3,6 +3,20 @@
 
 const SHAPES = new Set(["svg", "rect"]);
 
+// Controls, bidirectional formatting, and the API's stand-ins for bytes that are not UTF-8.
+const HIDDEN = /[\p{Cc}\p{Bidi_Control}\u2028\u2029\u{10fe80}-\u{10feff}]/gu;
+
+// Percent-encodes the original bytes of a name.
+export const encodeName = (text) => [...text].map((character) => {
+  const byte = character.codePointAt(0) - 0x10fe00;
+  return byte >= 0x80 && byte <= 0xff ? `%${byte.toString(16)}` : encodeURIComponent(character);
+}).join("");
+
+// Writes them as \xNN, as `lumeofs` does, so that a name cannot hide or reorder other text.
+export const visible = (value) => (typeof value === "string"
+  ? value.replace(HIDDEN, (one) => encodeName(one).toLowerCase().replaceAll("%", "\\x"))
+  : value);
+
 // h("a.more", {href}, "text", [more]). Attributes and children that are null or false are left out.
 export function h(name, ...rest) {
   const [tag, ...classes] = name.split(".");
@@ -13,10 +27,10 @@ export function h(name, ...rest) {
   if (classes.length) element.setAttribute("class", classes.join(" "));
   if (rest[0]?.constructor === Object) {
     for (const [key, value] of Object.entries(rest.shift())) {
-      if (isThere(value)) element.setAttribute(key, value);
+      if (isThere(value)) element.setAttribute(key, visible(value));
     }
   }
-  element.append(...rest.flat(Infinity).filter(isThere));
+  element.append(...rest.flat(Infinity).filter(isThere).map(visible));
   return element;
 }
 

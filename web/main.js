@@ -1,21 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 // The frame of all pages: addresses, the verdict on the cluster, and the way in with a token.
 // An address is #/PAGE[/SUBJECT][?QUERY]. A page is a function from the cluster to elements.
-import { hasToken, redraw, setToken, watch } from "./api.js";
+import { access } from "./access.js";
+import { hasToken, needsToken, redraw, setToken, watch } from "./api.js";
 import { backups } from "./backups.js";
+import { capacity } from "./capacity.js";
 import { cluster } from "./cluster.js";
 import { data } from "./data.js";
 import { disks } from "./disks.js";
-import { h, patch } from "./dom.js";
+import { h, patch, visible } from "./dom.js";
+import { events } from "./events.js";
 import { nodes } from "./nodes.js";
 import { now } from "./now.js";
-import { command, note, problemTone, prose, state, toneOf } from "./parts.js";
+import { command, note, problemTone, prose, state, tokenField, toneOf } from "./parts.js";
 import { paintPlots } from "./plots.js";
+import { settings } from "./settings.js";
 import { snapshots } from "./snapshots.js";
-import { clients, events, raft, slow } from "./tables.js";
+import { clients, raft, slow } from "./tables.js";
 import { capital, clock, service, share, size } from "./words.js";
 
-const PAGES = { now, nodes, disks, data, snapshots, backups, clients, raft, slow, events };
+const PAGES = {
+  now, nodes, disks, data, capacity, snapshots, backups, clients, access, settings, raft, slow, events,
+};
 
 function route() {
   const [, page, subject, query] = location.hash.match(/^#?\/?([^/?]*)\/?([^?]*)\??(.*)/s);
@@ -57,7 +63,7 @@ function staleNotice({ stale, at, metads }) {
 
 // A token is never sent in clear over a network.
 function refused({ code, message }) {
-  const wantsToken = code === "token_required" || code === "forbidden";
+  const wantsToken = needsToken({ code });
   if (!wantsToken || !isSecureContext) {
     const port = location.port || 80;
     return h("div.card.door", h("h1", "Access denied"),
@@ -70,19 +76,18 @@ function refused({ code, message }) {
   return h("form.card.door", h("h1", "This cluster requires a token"),
     h("p", "A read-only token is enough. It is stored until you close this tab."),
     command("lumeofs token create --role metrics --name dashboard"),
-    h("label", "Token",
-      h("input", { type: "password", required: "", autocomplete: "off", pattern: "\\s*[!-~]+\\s*" })),
+    tokenField("Token"),
     h("button.primary", "Open"),
     hasToken() && h("p", { role: "alert" }, state("refused", "bad"), ` ${capital(message)}`));
 }
 
 function footer({ status }) {
-  const { metads, chunkds, capacity, cluster: about } = status ?? {};
+  const { metads, chunkds, cluster: about } = status ?? {};
   return h("footer.inside",
     about && [
       h("span", `metadata servers ${share(metads)}`),
       h("span", `chunk servers ${share(chunkds)}`),
-      h("span", `${size(capacity.usable_free_bytes)} free`),
+      h("span", `${size(status.capacity.usable_free_bytes)} free`),
       h("span", { title: about.id }, `cluster ${about.id.slice(0, 8)}`),
       h("span", `release ${about.release}`),
     ],
@@ -103,7 +108,7 @@ function draw() {
   const where = route();
   const known = cluster();
   const word = known.stale ? "stale" : known.status?.health;
-  document.title = [word && capital(word), capital(where.page), "LumeoFS"]
+  document.title = [word && capital(word), capital(visible(where.page)), "LumeoFS"]
     .filter(Boolean).join(" · ");
   patch(document.getElementById("app"), h("div",
     header(where.page, known),

@@ -33,7 +33,7 @@ export function nodeTile(node, status) {
   const away = !isUp(node) && `no response for ${span(node.last_heard_ms / 1000)}`;
   return h(`a.card.node.${toneOf(word)}`, { href: `#/nodes/${encodeURIComponent(node.id)}` },
     h("div.top", h("b", node.id), state(word)),
-    h("div.small", node.host, node.zone && ` · ${node.zone}`),
+    h("div.small.text", [node.host_name, node.host, node.zone].filter(Boolean).join(" · ")),
     isChunkd && fill(`Space used on ${node.id}`, node.used_percent),
     h("div.small", away || (isChunkd && flow(node))));
 }
@@ -41,7 +41,7 @@ export function nodeTile(node, status) {
 function allNodes(items, status) {
   const of = (role) => items.filter((node) => node.role === role);
   const first = {
-    Node: (node) => nodeLink(node.id),
+    Node: (node) => [nodeLink(node.id), h("div.small.text", node.host_name)],
     State: (node) => state(stateWord(node, status)),
     Address: (node) => [node.address, node.zone && h("div.small", node.zone)],
   };
@@ -79,7 +79,7 @@ function steps(node) {
   ];
 }
 
-function oneNode(node, status) {
+function oneNode(node, status, query) {
   const isChunkd = node.role === "chunkd";
   const chunks = `#/data?state=all&node=${encodeURIComponent(node.id)}`;
   return [
@@ -88,6 +88,7 @@ function oneNode(node, status) {
     h("div.pair",
       section(node.id, h("div.card", fields(
         ["State", state(stateWord(node, status))],
+        ["Host", node.host_name],
         ["Address", node.address],
         ["HTTP", node.http_address],
         ["Zone", node.zone],
@@ -103,7 +104,7 @@ function oneNode(node, status) {
         ["Until", node.until_at && time(node.until_at)],
         ["Progress", node.migration && task(node.migration)],
         ["Commands", steps(node)])))),
-    plots(node),
+    plots(query, { node }),
     isChunkd && section("Disks", table(node.disks, {
       Path: (disk) => h("span.path", disk.path),
       State: (disk) => state(isUp(node) ? disk.state : "unknown"),
@@ -114,10 +115,10 @@ function oneNode(node, status) {
   ];
 }
 
-export function nodes(cluster, { subject }) {
+export function nodes(cluster, { subject, query }) {
   return answer(cluster.nodes, ({ items }) => {
     if (!subject) return allNodes(items, cluster.status);
     const node = items.find((one) => one.id === subject);
-    return node ? oneNode(node, cluster.status) : note(`The cluster has no node ${subject}.`);
+    return node ? oneNode(node, cluster.status, query) : note(`The cluster has no node ${subject}.`);
   });
 }

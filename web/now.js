@@ -27,7 +27,7 @@ function figures({ capacity, metads, chunkds, raft, clients, data, trash, snapsh
       fill("Space used", capacity.used_percent)));
 }
 
-export function now({ status, nodes }) {
+export function now({ status, nodes }, { query }) {
   const machines = status.raft
     ? section("Nodes", answer(nodes, ({ items }) =>
       ["metad", "chunkd"].map((role) => h("div.nodes",
@@ -36,7 +36,7 @@ export function now({ status, nodes }) {
   return [
     h("div.problems", status.problems.map(problem)),
     h("div", status.raft && figures(status)),
-    plots(),
+    plots(query),
     machines,
   ];
 }

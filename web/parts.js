@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The parts that pages are made of. A state is always a word and a shape, never a colour alone.
-import { isSilence } from "./api.js";
+import { ask, isSilence, needsToken } from "./api.js";
 import { h } from "./dom.js";
 import { capital, clock, progress, span } from "./words.js";
 
 const TONES = {
-  good: "healthy online ok live leader done holds",
+  good: "healthy online ok live leader done holds valid",
   warn: "degraded warning suspect silent dormant short paused waits",
   bad: "damaged critical offline failed missing lost stuck fenced broken",
   info: "info maintenance decommissioning running learner candidate",
@@ -78,6 +78,37 @@ export function answer({ value, error, at }, show) {
   if (error.code === "no_leader") return note("Unavailable until a leader is elected.");
   return note(capital(error.message), error.next && [": ", h("code", error.next)]);
 }
+
+// The same for a route that only administrators may read. `line` shows it in a terminal.
+export function adminAnswer(question, line, show) {
+  if (!needsToken(question.error)) return answer(question, show);
+  return h("div.note", step("only administrators can see this", line),
+    isSecureContext && h("form.inline", tokenField("Or enter an administrator's token"),
+      h("button.primary", "Show")));
+}
+
+export const tokenField = (label) => h("label", label,
+  h("input", { type: "password", required: "", autocomplete: "off", pattern: "\\s*[!-~]+\\s*" }));
+
+// The current address with some parameters changed, or removed if they are null.
+export function addressWith(changes) {
+  const [, page, before] = location.hash.match(/^#?([^?]*)\??(.*)/s);
+  const all = Object.entries({ ...Object.fromEntries(new URLSearchParams(before)), ...changes });
+  return `#${page || "/now"}?${new URLSearchParams(all.filter(([, value]) => value != null))}`;
+}
+
+// The chosen volume as a parameter for the API, and links to the others.
+export function chooseVolume(status, { query }) {
+  const name = query.get("volume") ?? "default";
+  const all = status.volumes > 1 ? ask("/volumes", 6000).value?.items : null;
+  const link = (one) => [one.name, addressWith({ volume: one.name, path: null })];
+  return {
+    parameter: `volume=${encodeURIComponent(name)}`,
+    links: all && choices("Volume", name, all.map(link)),
+  };
+}
+
+export const restIn = (line) => h("p.more", h("code", line), " shows the rest.");
 
 export const problemTone = (one) => (one.muted_until_at ? "plain" : toneOf(one.severity));
 

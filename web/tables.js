@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// The pages that are lists: Clients, Raft, Slow and Events.
+// The pages that are lists: Clients, Raft and Slow.
+import { activity } from "./activity.js";
 import { ask, askPages } from "./api.js";
 import { h } from "./dom.js";
-import { answer, choices, nodeLink, prose, section, state, table, tile, time } from "./parts.js";
+import { answer, nodeLink, prose, section, state, table, tile, time } from "./parts.js";
 import { figure, millis, size, span, whole } from "./words.js";
 
 const path = (text) => text && h("span.path", text);
@@ -17,7 +18,7 @@ function clientTable({ items, count, silent_volumes }, status) {
     (!one.release || one.release === status.cluster?.release ? one.release : state(one.release, "warn"));
   return [
     table(items, {
-      Host: (one) => h("b.text", one.host),
+      Host: (one) => [h("b.text", one.host), h("div.small.text", one.address?.replace(/:\d+$/, ""))],
       Mount: (one) => [path(one.mount),
         h("div.small.text", status.volumes > 1 && one.volume && `volume ${one.volume}, `,
           `session ${one.id}`, one.key && `, key ${one.key}`)],
@@ -40,7 +41,7 @@ function clientTable({ items, count, silent_volumes }, status) {
   ];
 }
 
-export function clients({ status }) {
+export function clients({ status }, where) {
   let all = ask(`/clients?limit=${CLIENTS_SHOWN}`);
   if (all.error?.code === "not_found") all = askPages("/sessions?limit=200"); // an older leader
   const locks = ({ items, count }) => [
@@ -57,6 +58,7 @@ export function clients({ status }) {
   return [
     section(["Clients", h("span.aside", "averages of 10 s; requests go to the metadata leader")],
       answer(all, (value) => clientTable(value, status))),
+    activity(status, where),
     section("Locks", answer(ask("/locks"), locks)),
   ];
 }
@@ -144,23 +146,4 @@ export function slow() {
     section(["All requests of the leader", aside("times cover the last minute")],
       answer(ask("/stats"), kinds)),
   ];
-}
-
-export function events(cluster, { query }) {
-  const kinds = {
-    all: () => true,
-    problems: (one) => !["ORDER", "LEADER"].includes(one.code),
-    orders: (one) => one.code === "ORDER",
-    leaders: (one) => one.code === "LEADER",
-  };
-  const chosen = Object.hasOwn(kinds, query.get("only")) ? query.get("only") : "all";
-  const label = (kind) => (kind === "orders" ? "commands" : kind);
-  const links = Object.keys(kinds).map((kind) => [label(kind), `#/events?only=${kind}`]);
-  const list = ({ items }) => table(items.filter(kinds[chosen]), {
-    When: (one) => time(one.at),
-    Kind: (one) => h("code", one.code),
-    What: (one) => h("span.text", one.text),
-  }, "Nothing of this kind is among the last 300 events.");
-  return section(["Events", choices("Kind of events", label(chosen), links)],
-    answer(ask("/events?limit=300"), list));
 }

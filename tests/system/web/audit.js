@@ -36,5 +36,8 @@
   if (document.documentElement.scrollWidth > innerWidth) faults.push("the page is too wide");
   const leak = document.body.innerText.match(/.{0,30}\b(undefined|NaN|null|false|\[object).{0,30}/);
   if (leak) faults.push(`a value is missing: ${leak[0]}`);
+  if (/[\p{Cc}\p{Bidi_Control}\p{Co}]/u.test(document.getElementById("app").textContent)) {
+    faults.push("a control character is not escaped");
+  }
   return faults;
 })();

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+// Capacity planning: space over time, and the directories, users and trash that use it.
+import { ask, askPages } from "./api.js";
+import { encodeName, h } from "./dom.js";
+import {
+  addressWith, adminAnswer, answer, bar, choices, chooseVolume, fill, restIn, section, state, table, time,
+} from "./parts.js";
+import { plots } from "./plots.js";
+import { count, size, whole } from "./words.js";
+
+const EVERY_MS = 10000;
+const SEARCH_EVERY_MS = 60000;
+const DAY_MS = 86400000;
+const SHOWN = 50;
+
+// A least-squares line through the used space, which unlike free space ignores added disks.
+// Each point is weighted by the time that it covers.
+export function forecast(all) {
+  const points = all.filter((one) => one.usable_bytes);
+  const day = (one) => (one.clock_ms - points[0].clock_ms) / DAY_MS;
+  if (!points.length || day(points.at(-1)) < 1) return "A forecast needs more than a day in view.";
+  const used = (one) => one.usable_bytes - one.usable_free_bytes;
+  const sum = (of) => points.reduce((total, one) => total + one.step_seconds * of(one), 0);
+  const middle = sum(day) / sum(() => 1);
+  const daily = sum((one) => (day(one) - middle) * (used(one) - used(points[0]))) /
+    sum((one) => (day(one) - middle) ** 2);
+  if (!(daily >= 1)) return "The used space has not grown in this time.";
+  const days = Math.round(points.at(-1).usable_free_bytes / daily);
+  const lasts = days > 3650 ? "over ten years" : days ? `about ${count(days, "day")}` : "less than a day";
+  return `The used space grows by ${size(daily)} a day. At this rate, the free space lasts ${lasts}.`;
+}
+
+function largest(volume, query) {
+  const by = query.get("by") === "inodes" ? "inodes" : "bytes";
+  const path = query.get("path") ?? "/";
+  const amount = (one) => (by === "bytes" ? one.bytes : one.files + one.dirs);
+  const list = ({ items, next }) => [
+    table(items, {
+      Directory: (one) => h("a.path", { href: addressWith({ path: one.path }) }, one.path),
+      Share: (one) => bar("Relative to the largest", amount(one), amount(items[0])),
+      "#Size": (one) => size(one.bytes),
+      "#Files": (one) => whole(one.files),
+      "#Directories": (one) => whole(one.dirs),
+    }, next ? "This tree is too large to search here." : "There are no subdirectories."),
+    next && restIn("lumeofs largest"),
+  ];
+  const up = h("a", { href: addressWith({ path: path.replace(/\/[^/]*$/, "") || "/" }) }, "up");
+  const links = ["bytes", "inodes"].map((name) => [name, addressWith({ by: name })]);
+  const asked = `/dirstat/largest?path=${encodeName(path)}&by=${by}&count=10&${volume.parameter}`;
+  return section(
+    ["Largest directories", h("span.aside.first", path !== "/" && ["in ", h("span.path", path), " · ", up]),
+      volume.links, choices("Order of directories", by, links)],
+    adminAnswer(askPages(asked, { pages: 50, every: SEARCH_EVERY_MS }), "lumeofs largest", list));
+}
+
+function quotaTable(items, subject, empty) {
+  const used = (now, limit, text) => (limit
+    ? h("div.space", fill("Quota used", (100 * now) / limit), `${text(now)} of ${text(limit)}`)
+    : text(now));
+  return table(items, {
+    ...subject,
+    State: (one) => state(one.state, { ok: "good", full: "bad" }[one.state] ?? "warn"),
+    Bytes: (one) => used(one.used_bytes, one.limit_bytes ?? one.soft_bytes, size),
+    Inodes: (one) => used(one.used_inodes, one.limit_inodes ?? one.soft_inodes, whole),
+  }, empty);
+}
+
+const directoryQuotas = ({ items, next }) => [
+  quotaTable(items, { Directory: (one) => h("span.path", one.path) }, "No directory has a quota."),
+  next && restIn("lumeofs quota list"),
+];
+
+// Owners at their limits come first, then the largest.
+function ownerQuotas({ items, next, accounting }) {
+  const ranked = [...items].sort((a, b) =>
+    (a.state === "ok") - (b.state === "ok") || b.used_bytes - a.used_bytes);
+  return [
+    quotaTable(ranked.slice(0, SHOWN), { Owner: (one) => h("b", `${one.kind} ${one.id}`) },
+      "No user or group has a quota."),
+    accounting === "counting" && h("p.more", "Usage is still being counted."),
+    (next || items.length > SHOWN) && restIn("lumeofs quota report"),
+  ];
+}
+
+const trash = ({ items, next }) => [
+  table(items, {
+    File: (one) => h("span.path", one.path),
+    Owner: (one) => `uid ${one.uid}`,
+    "#Size": (one) => size(one.size),
+    "#Deleted": (one) => time(one.removed_at),
+    "#Kept until": (one) => time(one.until_at),
+  }, "The trash is empty."),
+  next && restIn("lumeofs trash list"),
+];
+
+export function capacity({ status }, where) {
+  const volume = chooseVolume(status, where);
+  const remark = (points) => h("p.more", forecast(points));
+  const owners = askPages(`/owner-quotas?limit=1000&${volume.parameter}`, { every: EVERY_MS });
+  return [
+    plots(where.query, { topic: "space", usual: "month", remark }),
+    largest(volume, where.query),
+    section("Directory quotas", answer(ask(`/quotas?${volume.parameter}`, EVERY_MS), directoryQuotas)),
+    section("Users and groups", answer(owners, ownerQuotas)),
+    section("Trash", answer(ask(`/trash?limit=${SHOWN}&${volume.parameter}`, EVERY_MS), trash)),
+  ];
+}
