@@ -40,10 +40,20 @@ enum class Feature : uint32_t {
     trash_purge_order = 2,      // a mount purges a directory only after its contents
     trash_versions = 2,         // a young file that replaced an older one goes to the trash
 
+    content_replacement = 3,    // a file takes over another's contents, or is marked for a rewrite
+    charged_reservations = 3,   // space beyond the end of a file counts towards quotas
+    chunk_users = 3,            // an index leads from a chunk to the files that map it
+    cluster_stop = 3,           // `lumeofs cluster stop`
     data_pending = 3,           // files are marked while their data is being written
     data_versions = 3,          // changes of a file's data are counted
     directory_lease_scope = 3,  // a request without a scope gets no directory lease
+    export_table = 3,           // the export rules are replicated
+    key_replacement = 3,        // a session can continue with the key that replaces its own
+    retired_metad_keys = 3,     // the key generation that a former metad holds is recorded
+    orphan_holders = 3,         // the sessions that hold an unlinked file are recorded
     recovery_copies = 3,        // files saved in a recovery directory are marked
+    trash_keeps_young = 3,      // the trash keeps young files, and purges them first
+    user_restore = 3,           // users restore their own files from the trash
     writer_notes = 3,           // verdicts on dormant sessions and lost changes are recorded
 };
 
