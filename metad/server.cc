@@ -10,6 +10,7 @@
 #include "common/base/words.h"
 #include "common/wire/frame.h"
 #include "common/wire/method.h"
+#include "metad/idle_probe.h"
 #include "metad/service/leader/cluster_settings.h"
 #include "metad/service/leader/porter.h"
 #include "metad/volumes.h"
@@ -60,7 +61,8 @@ Status MetadServer::listen() {
     events.on_push = std::bind_front(&Replica::on_push, first_.get());
     events.on_gone = [this](RpcPeer& peer, const Status&) { service().on_gone(peer); };
     server_ = std::make_unique<RpcServer>(env_.loop, env_.transport, lanes_->beside(events));
-    if (env_.keys) porter_ = std::make_unique<Porter>(env_.loop, state(), *env_.keys, *server_);
+    if (env_.keys)
+        porter_ = std::make_unique<Porter>(env_.loop, state(), raft(), *env_.keys, *server_);
     return server_->listen(config_.listen_address(), [this] { return own_hello(); });
 }
 
@@ -162,8 +164,8 @@ Status MetadServer::start_http() {
 void MetadServer::set_exports(const ExportRules& rules) {
     if (!volumes_) return;
     config_.exports = rules;
-    env_.transport.keep_clients_straight(!rules.empty());
     for_each_replica([&rules](Replica& one) { one.service().set_exports(rules); });
+    env_.transport.keep_clients_straight(!service().update_exports().empty());
 }
 
 Hello MetadServer::own_hello() const {
@@ -209,11 +211,14 @@ Status MetadServer::start() {
     if (env_.http) LFS_TRY(start_http());
     first_->start(*server_);
     volumes_->start();
-    checkpoint_timer_.repeat(kCheckpointEvery, [this] {
+    const auto probe = std::make_shared<IdleProbe>(env_.fs, env_.loop, config_.data_dir);
+    checkpoint_timer_.repeat(kCheckpointEvery, [this, probe] {
         Status status = find_directory();
         if (status.is_ok()) status = measure_disk();
+        if (status.is_ok()) status = probe->tick(state().applied().value);
         if (!status.is_ok()) return env_.on_failure(status);
         use_disk();
+        env_.transport.keep_clients_straight(!service().update_exports().empty());
         for_each_replica([this](Replica& one) { one.checkpoint_if_due(disk_); });
     });
     use_disk();
@@ -294,6 +299,13 @@ void MetadServer::step_aside(std::function<void()> done) {
         aside_timer_.stop();
         done();
     });
+}
+
+void MetadServer::await_mounts(Nanos limit, Task done) {
+    std::vector<std::string> addresses;
+    for (const auto& member : raft().status().members) addresses.push_back(member.address);
+    first_->admin().shutdown().begin(
+        metad_name(config_.node_id), addresses, limit, std::move(done));
 }
 
 void MetadServer::stop() {

@@ -1,20 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "chunkd/store/disk/probe.h"
 
-#include <algorithm>
+#include "common/env/disk_probe.h"
 
 namespace lumeofs::store {
-namespace {
-
-Status write_probe(FileSystem& fs, const std::string& path) {
-    LFS_ASSIGN(const auto file, fs.open(path, {.create = true, .direct = true}));
-    Buffer block = Buffer::allocate(Buffer::kAlignment);
-    std::ranges::fill(block.mutable_view(), uint8_t{'p'});  // zeros may be stored as a hole
-    LFS_TRY(file->write_at(0, block.view()));
-    return file->sync();
-}
-
-}  // namespace
 
 void Probe::start() {
     timer_.repeat(kEvery, [this] {
@@ -23,12 +12,7 @@ void Probe::start() {
 }
 
 void Probe::run() {
-    queue_.write({[&fs = fs_, path = path_] {
-        const Status status = write_probe(fs, path);
-        // A disk that is merely full must go on serving reads.
-        constexpr Errc kShortages[] = {Errc::nospc, Errc::mfile, Errc::nfile, Errc::nomem};
-        return std::ranges::count(kShortages, status.code()) > 0 ? ok_status() : status;
-    }});
+    queue_.write({[&fs = fs_, path = path_] { return probe_disk(fs, path); }});
 }
 
 }  // namespace lumeofs::store

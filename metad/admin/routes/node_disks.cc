@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // /nodes/*/disks: a chunkd manages its disks by itself, and the leader passes each request on.
 // Only the leader knows the other replicas, so it checks whether a working disk may be dropped.
+#include <algorithm>
 #include <filesystem>
 
 #include "common/base/text.h"
@@ -26,14 +27,26 @@ bool would_drop_replicas(const Json& server, const std::string& path) {
     return holds_replicas && working > 1;
 }
 
-// The metadata does not say which disk holds a replica, so every chunk must have one to spare.
-std::string why_no_disk_is_spare(const Facts& facts) {
+// The metadata does not say which disk holds a replica, so this is judged for the whole server.
+bool may_hold_last_replica(const Facts& facts, NodeId server) {
+    if (spare_chunkds(facts) > 0) return false;
+    // The census skips chunks with all their members, even if that is only one.
+    if (facts.least < 2 || facts.fewest_by_policy < 2) return true;
+    return std::ranges::any_of(facts.chunkds, [&](const ChunkdFacts& node) {
+        if (node.id != server) return node.only_sends;
+        return !node.online() || facts.count.of(server).needed > 0;
+    });
+}
+
+std::string why_no_disk_is_spare(const Facts& facts, NodeId server) {
     if (!facts.count.whole) return facts.why_not_whole;
     for (const ChunkdFacts& node : facts.chunkds) {
-        if (node.late) return chunkd_name(node.id) + " has just stopped responding";
+        if (node.late || (node.missing && node.online()))
+            return chunkd_name(node.id) + " has just stopped responding";
         if (node.unchecked) return chunkd_name(node.id) + " has not been checked yet";
     }
-    if (spare_chunkds(facts) == 0) return "some chunks have no replica or shard to spare";
+    if (may_hold_last_replica(facts, server))
+        return "some chunks have no replica or shard to spare";
     if (facts.doubted_chunks + facts.of_volumes("doubted") > 0)
         return "other replicas are being checked or rebuilt";
     return "";
@@ -68,12 +81,13 @@ void remove_disk(Office& at, const ApiRequest& request, const ApiDone& done) {
     }
     const Task pass_on = [&at, removal, done] { ask_about_disks(at, removal, done); };
     if (!request.arguments["lost"].flag() || request.arguments["anyway"].flag()) return pass_on();
+    LFS_OR_ANSWER(const NodeId id, find_chunkd(at.leader, request.subject));
     const std::string path = request.arguments["path"].text();
     ask_about_disks(at, listing, [=, &at](const ApiAnswer& server) {
         if (!server.is_ok()) return done(server);
         if (!would_drop_replicas(server.json, path)) return pass_on();
-        at.health.report([=](const Report& report) {
-            const std::string why = why_no_disk_is_spare(report.facts);
+        at.health.report_after_roll_call([=](const Report& report) {
+            const std::string why = why_no_disk_is_spare(report.facts, id);
             if (why.empty()) return pass_on();
             done(api_error(
                 409,

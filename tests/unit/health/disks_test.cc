@@ -11,7 +11,7 @@ namespace {
 struct AddedDisk : Site {
     static constexpr const char* kFile = "/etc/chunkd.disks";
 
-    AddedDisk() : Site(1, 3) {
+    explicit AddedDisk(size_t chunkd_count = 3) : Site(1, chunkd_count) {
         for (const char* dir : {"/etc", "/two"}) REQUIRE(disk.make_dirs(dir).is_ok());
         restart();
         REQUIRE(change("POST").is_ok());
@@ -124,6 +124,37 @@ TEST_CASE_FIXTURE(AddedDisk, "disks: --lost does not drop the last online replic
         CHECK(change("DELETE", {{"lost", true}, {"anyway", true}}).is_ok());
     }
     CHECK(states() == "/data ok;/two/lumeofs removed;");
+}
+
+TEST_CASE("disks: --lost is not refused for chunks that only other servers hold") {
+    AddedDisk site(5);
+    const auto write_without = [&](std::initializer_list<size_t> stopped) {
+        for (const size_t i : stopped) site.kill_chunkd(i);
+        site.run_for(8 * kSecond);
+        const auto writer = site.mount();
+        for (int i = 0; i < 4; ++i) writer->written(std::to_string(site.now()), pattern(1, 9'000));
+    };
+    write_without({0, 1});
+    for (const size_t i : {0u, 1u}) site.start_chunkd(i);
+    site.run_for(8 * kSecond);
+    write_without({3, 4});
+    REQUIRE(site.status()["tolerates"]["chunkds"].number() == 0);
+    REQUIRE(site.get(site.route)["disks"].items()[1]["chunks"].number() > 0);
+    CHECK(site.change("DELETE", {{"lost", true}}).error_text() == "");
+}
+
+TEST_CASE("disks: an idle metad exits when its disk dies, but not when it is full") {
+    Site site(3, 3);
+    site.run_for(kMinute);
+    auto& follower = site.servers().metad((site.leader() + 1) % 3);
+    follower.disk->inject({sim::DiskOp::write, "/probe", Errc::nospc});
+    site.run_for(40 * kSecond);
+    CHECK(follower.up);
+    follower.disk->clear_faults();
+    follower.excuses |= sim::kRefuses;
+    follower.disk->inject({sim::DiskOp::sync, "/"});
+    site.run_for(40 * kSecond);
+    CHECK_FALSE(follower.up);
 }
 
 TEST_CASE("disks: a file system that does not reserve space is warned of") {
