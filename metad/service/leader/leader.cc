@@ -11,7 +11,9 @@
 #include "metad/namespace/format.h"
 #include "metad/namespace/records/cluster.h"
 #include "metad/namespace/records/nodes.h"
+#include "metad/namespace/records/write_fence.h"
 #include "metad/service/leader/cluster_settings.h"
+#include "metad/service/leader/porter.h"
 
 namespace lumeofs::metad {
 
@@ -95,11 +97,13 @@ void Leader::take(InodeId ino, std::function<void()> done) {
 }
 
 int64_t Leader::cluster_time() {
-    // The time of the last applied command counts, unless this leader has proposed
-    // with a later one already.
-    const bool ahead = last_time_ > state.last_now_ns();
-    last_time_ = next_time(ahead ? last_time_ : state.last_now_ns(), loop.wall_now());
-    return last_time_;
+    // In this order, a pause between the two readings cannot put cluster time ahead.
+    const Nanos wall = loop.wall_now();
+    const Nanos local = loop.now();
+    const Nanos elapsed = last_time_.cluster == 0 ? 0 : local - last_time_.local;
+    const Nanos running = last_time_.cluster + elapsed - elapsed / kSlewDivisor;
+    last_time_ = {next_time(std::max(running, state.last_now_ns()), wall), local};
+    return last_time_.cluster;
 }
 
 // A client has its time from the leaders, and an earlier one may have been ahead of this one (N8).
@@ -184,6 +188,13 @@ bool Leader::is_in_maintenance(NodeId id) const {
     return record::Maintenance::load(records(), id, loop.wall_now()).has_value();
 }
 
+bool Leader::is_stopped() const { return record::ClusterStop::load(records()).has_value(); }
+
+Status Leader::check_not_stopped(SessionId session, InodeId ino) const {
+    if (!is_stopped() || leases.held(session, ino) == Lease::write) return {};
+    return {Errc::unavailable, "the cluster is stopped until `lumeofs cluster start`"};
+}
+
 bool Leader::is_drained(NodeId id) const { return is_in_maintenance(id) || is_decommissioning(id); }
 
 void Leader::call_soon(LiveNode& node) {
@@ -211,6 +222,11 @@ void Leader::call(NodeId id) {
 LiveSession* Leader::session_of(const RpcPeer& caller, SessionId id) {
     LiveSession* found = sessions.active(id);
     if (!found || found->credential == caller.hello().login.credential) return found;
+    // Both directions count: a mount returns to its old key if its upgrade fails.
+    // The connections of a revoked key stay open for a few beats.
+    const uint64_t key = caller.hello().login.credential;
+    if (!passes.has_ended(key) && have_same_origin(cluster->state, found->credential, key))
+        return found;
     return found->credential == 0 && settings.keys && settings.keys->optional ? found : nullptr;
 }
 
@@ -220,6 +236,7 @@ wire::NodeState Leader::state_of(NodeId id) const {
     if (nodes.usable(id)) return wire::NodeState::online;
     if (is_in_maintenance(id)) return wire::NodeState::maintenance;
     if (node->given_up || is_removed(id)) return wire::NodeState::offline;
+    if (is_stopped()) return wire::NodeState::maintenance;
     const Nanos heard = std::max(node->last_beat, listens_since);
     const Nanos silent = loop.now() - heard;
     if (node->goodbye && silent < settings.maintenance) return wire::NodeState::maintenance;
