@@ -44,10 +44,14 @@ std::function<void(const std::string&, View)> ChunkdServer::save_later() {
 }
 
 Status ChunkdServer::open_disks() {
+    LFS_ASSIGN(disks_at_start_, DisksFile::read(env_.fs, config_.disks_file, config_.node_id));
+    disks_at_start_.recover(env_.fs, &config_.data_dirs);
     std::vector<std::string> dirs;
-    for (const std::string& dir : store::mounted_dirs(env_.fs, store_dirs())) {
+    for (const std::string& dir :
+         store::mounted_dirs(env_.fs, store_dirs(), disks_at_start_.removed_uuids)) {
         dirs.push_back(parent_dir(dir));
     }
+    if (dirs.empty()) return Status(Errc::io, "none of the data disks is mounted");
     LFS_ASSIGN(identity_, NodeIdentity::open(env_.fs, dirs, config_.node_id, prng_));
     standings_ = std::make_unique<Standings>(env_.loop, env_.fs, dirs, save_later());
     return identity_->has_cluster() ? open_store() : Status();
@@ -57,7 +61,7 @@ Status ChunkdServer::start() {
     LFS_TRY(open_disks());
     first_ = make_tenant(0, env_.loop, env_.transport);
     if (store_) first_->use(*store_);
-    if (store_) LFS_TRY(manage_disks());
+    if (store_) manage_disks();
     LFS_TRY(listen());
     if (env_.http) LFS_TRY(start_http());
     admin_ = std::make_unique<AdminService>(env_.loop,
@@ -84,6 +88,7 @@ Status ChunkdServer::start_http() {
 Status ChunkdServer::open_store() {
     store::StoreOptions options = store_limits(config_);
     options.dirs = store_dirs();
+    options.removed_disks = disks_at_start_.removed_uuids;
     options.cluster_id_high = identity_->cluster_high;
     options.cluster_id_low = identity_->cluster_low;
     options.node = config_.node_id;
@@ -102,11 +107,11 @@ Status ChunkdServer::open_store() {
     LFS_ASSIGN(store_, store::ChunkStore::open(env_.fs, env_.loop, std::move(options)));
     if (!first_) return Status();
     first_->use(*store_);
-    return manage_disks();
+    manage_disks();
+    return Status();
 }
 
-Status ChunkdServer::manage_disks() {
-    LFS_ASSIGN(DisksFile file, DisksFile::read(env_.fs, config_.disks_file, config_.node_id));
+void ChunkdServer::manage_disks() {
     const Task disks_changed = [this] {
         standings_->set_dirs(identity_->dirs());
         if (upkeep_) upkeep_->scrub_new_disks();
@@ -119,8 +124,7 @@ Status ChunkdServer::manage_disks() {
                            Prng(env_.seed).fork("disks"),
                            disks_changed,
                            [this] { for_each_tenant(&Tenant::restart); }},
-        std::move(file));
-    return Status();
+        disks_at_start_);
 }
 
 RpcServerEvents ChunkdServer::door() {
@@ -367,6 +371,11 @@ replication::Driver* ChunkdServer::driver(uint32_t group) {
 }
 
 bool ChunkdServer::serving(uint32_t group) { return tenant(group) && tenant(group)->lease_valid(); }
+
+void ChunkdServer::await_mounts(Nanos limit, Task done) {
+    admin_->shutdown().begin(
+        chunkd_name(config_.node_id), first_->metad().addresses(), limit, std::move(done));
+}
 
 Incarnation ChunkdServer::incarnation() const {
     return first_ ? first_->incarnation() : Incarnation{};

@@ -21,6 +21,7 @@
 #include "chunkd/live_settings.h"
 #include "chunkd/metads_file.h"
 #include "chunkd/replication/base/context.h"
+#include "chunkd/service/disks_file.h"
 #include "common/base/lifetime.h"
 #include "common/base/prng.h"
 #include "common/env/file_system.h"
@@ -73,6 +74,8 @@ public:
     Status start();
     // The first part of start(), alone: for a tool that reads the disks while no chunkd runs.
     Status open_disks();
+    // Before a clean stop at a host shutdown: see common/admin/shutdown_wait.h.
+    void await_mounts(Nanos limit, Task done);
     // Clean stop; `done` (may be empty) when metad knows or half a second later. The object may be
     // destroyed at any time instead: that is a crash.
     void stop(std::function<void()> done);
@@ -88,7 +91,7 @@ public:
 private:
     std::vector<std::string> store_dirs() const;
     Status open_store();
-    Status manage_disks();
+    void manage_disks();
     RpcServerEvents door();
     Status listen();
     Status start_http();
@@ -108,6 +111,7 @@ private:
 
     ChunkdEnv env_;
     ChunkdConfig config_;
+    DisksFile disks_at_start_;
     LiveSettings settings_{config_};
     MetadsFile metads_file_{env_.fs, config_.metads_file};
     Prng prng_;

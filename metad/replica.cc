@@ -2,6 +2,7 @@
 #include "metad/replica.h"
 
 #include "common/base/log.h"
+#include "common/wire/codec.h"
 #include "common/wire/method.h"
 #include "metad/backup/keeper.h"
 #include "metad/namespace/sqlite/damaged_state.h"
@@ -46,6 +47,12 @@ Json shared_keys(const MetadConfig& config) {
                  {"recovery_rate_mbps", config.recovery_rate_mbps},
                  {"vip_address", config.vip_address.empty() ? "none" : config.vip_address}};
     return config.grow_replicas ? keys.set("grow_replicas", true) : keys;
+}
+
+// A mount is connected only to the leader of its own volume.
+bool is_mount_request(const RpcRequest& request) {
+    const auto message = wire::decode<wire::AdminRequest>(request.body);
+    return message && (message->path == "/login/user" || message->path == "/cluster/status");
 }
 
 }  // namespace
@@ -215,6 +222,10 @@ void Replica::open_admin() {
         env_.fs,
         env_.side);
     admin_->use(*backups_);
+    if (is_first) {
+        const uint64_t start = shelter_.prng.fork("history").next();
+        admin_->here().history.open(env_.fs, dir_ + "/history", start);
+    }
 }
 
 void Replica::start(RpcServer& door) {
@@ -226,7 +237,8 @@ void Replica::start(RpcServer& door) {
 void Replica::on_request(RpcPeer& peer, RpcRequest request) {
     if (request.method == static_cast<uint16_t>(Method::snapshot_piece)) {
         raft_->on_request(peer.hello(), std::move(request));
-    } else if (request.method == static_cast<uint16_t>(Method::admin) && place_.group == 0) {
+    } else if (request.method == static_cast<uint16_t>(Method::admin) &&
+               (place_.group == 0 || is_mount_request(request))) {
         admin_->router().on_request(request, peer);
     } else {
         service_->on_request(peer, std::move(request));

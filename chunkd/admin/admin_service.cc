@@ -117,12 +117,14 @@ void stats(Here& here, const ApiRequest&, const ApiDone& done) {
         if (disk.removed) continue;
         Histogram lately = reads.times.lately(here.loop.now());
         lately.add(writes.times.lately(here.loop.now()));
-        disks.push_back({{"path", disk.dir},
-                         {"reads", reads.times.ever().count},
-                         {"writes", writes.times.ever().count},
-                         {"bytes", reads.bytes + writes.bytes},
-                         {"p50_ms", as_ms(lately.quantile(0.5))},
-                         {"p99_ms", as_ms(lately.quantile(0.99))}});
+        disks.push_back(
+            {{"path", disk.dir},
+             {"reads", reads.times.ever().count},
+             {"writes", writes.times.ever().count},
+             {"bytes", reads.bytes + writes.bytes},
+             {"scrubbed_at", disk.scrubbed_at == 0 ? Json() : Json(date_text(disk.scrubbed_at))},
+             {"p50_ms", as_ms(lately.quantile(0.5))},
+             {"p99_ms", as_ms(lately.quantile(0.99))}});
     }
     done({200, stats_json(here.requests).set("disks", disks)});
 }
@@ -131,6 +133,19 @@ void slow_requests(Here& here, const ApiRequest&, const ApiDone& done) {
     std::vector<Json> items;
     for (const RequestStats::Slow& slow : here.requests.slow()) items.push_back(slow_json(slow));
     done(api_list(items));
+}
+
+void add_disk_metrics(const store::DiskInfo& disk, Metrics& out) {
+    const Json labels = {{"disk", disk.dir}};
+    out.gauge("disk_capacity_bytes", "Size of the disk", disk.space.total_bytes, labels);
+    out.gauge("disk_used_bytes", "Space that chunks use", disk.space.used_bytes, labels);
+    out.gauge("disk_free_bytes", "Space that is left for chunks", disk.space.free_bytes, labels);
+    out.counter(
+        "scrub_bytes_total", "Bytes that the scrub has verified", disk.scrubbed_bytes, labels);
+    out.gauge("scrub_last_completed_seconds",
+              "Unix time at which the last complete scrub ended; 0 for never",
+              disk.scrubbed_at / kSecond,
+              labels);
 }
 
 void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
@@ -158,6 +173,7 @@ void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
     const auto disks = store.disks();
     for (size_t i = 0; i < disks.size(); ++i) {
         if (disks[i].removed) continue;
+        add_disk_metrics(disks[i], out);
         const store::DiskSpaceInfo& space = disks[i].space;
         out.gauge("disk_usage_percent",
                   "Percentage of the space available to chunks that is in use",
@@ -372,6 +388,7 @@ constexpr Route kRoutes[] = {
     {"POST /disks/replace path with anyway", Right::admin, replace_disk},
     {"POST /disks/drain path", Right::operate, drain_disk},
     {"DELETE /disks/drain path", Right::operate, drain_disk},
+    {"POST /disks/probe", Right::operate, probe_disks},
     {"POST /disks/balance", Right::operate, balance_disks},
     {"DELETE /disks/balance", Right::operate, balance_disks},
     {"POST /gc/run now", Right::admin, garbage},

@@ -55,8 +55,8 @@ void Driver::open_outbox() {
             return true;
         });
     };
-    on.on_full = [this](ChunkId chunk) {
-        if (const Replica one = table_.find(chunk)) one->told_full();
+    on.on_full = [this](ChunkId chunk, bool has_joiner) {
+        if (const Replica one = table_.find(chunk)) one->told_full(has_joiner);
     };
     on.on_link_failed = [this](NodeId node) { link_failed(node); };
     on.on_doubts = [this](const std::vector<ChunkId>& chunks) { table_.settle_later(chunks); };

@@ -151,7 +151,7 @@ void MetadLink::registered(Result<wire::RegisterReplyT> reply) {
         const bool refused = errc == Errc::conflict || errc == Errc::busy || errc == Errc::perm ||
                              errc == Errc::exist;
         if (!refused) {
-            LFS_LOG(info, "not registered yet: {} {}", errc_name(errc), text);
+            LFS_LOG(info, "not registered yet: {}", Status(errc, text).to_string());
         } else if (std::exchange(refusal_, text) != text) {
             LFS_LOG(error, "not registered: {}", text);
         }

@@ -53,6 +53,8 @@ bool ApiRequest::is_about_one_volume() const {
                               "/raft/adopt",
                               "/file",
                               "/dirstat",
+                              "/dirstat/largest",
+                              "/activity",
                               "/policy",
                               "/quotas",
                               "/locks",
@@ -79,7 +81,8 @@ bool ApiRequest::is_about_one_volume() const {
 }
 
 Nanos ApiRequest::patience() const {
-    if (is_order()) return 30 * kSecond;
+    // A comparison with the live tree waits for writers, as a new snapshot does.
+    if (is_order() || path == "/snapshots/diff") return 30 * kSecond;
     if (path != "/debug/pprof/profile") return 5 * kSecond;
     const auto seconds = number("seconds", 30, 1, 300);
     return (5 + static_cast<Nanos>(seconds ? *seconds : 0)) * kSecond;
@@ -89,7 +92,16 @@ ApiAnswer api_error(int status,
                     std::string_view code,
                     std::string_view message,
                     std::string_view next) {
-    Json error = {{"code", code}, {"message", message}};
+    // These errors quote the request, which can be huge. Their cause is at the start or the end.
+    constexpr size_t kMessageMax = 2'048, kStartKept = 120, kEndKept = 240;
+    std::string text(message);
+    if ((status == 400 || status == 404) && text.size() > kMessageMax) {
+        size_t from = kStartKept, to = text.size() - kEndKept;
+        while (from < to && (text[from] & 0xc0) == 0x80) ++from;
+        while (from < to && (text[to] & 0xc0) == 0x80) --to;
+        text.replace(from, to - from, "...");
+    }
+    Json error = {{"code", code}, {"message", text}};
     if (!next.empty()) error.set("next", next);
     return {status, {{"error", error}}};
 }

@@ -14,8 +14,9 @@ namespace {
 constexpr Nanos kDialPatience = 2 * kSecond;
 
 ApiAnswer unreachable(const std::string& address, const Status& why) {
-    const std::string text = why.text().empty() ? errc_name(why.code()) : std::string(why.text());
+    const std::string text = why.text().empty() ? errc_text(why.code()) : std::string(why.text());
     const bool named = text.find(address) != std::string::npos;
+    if (why.code() == Errc::not_leader) return api_error(503, "no_leader", why.text());
     const bool refused = why.code() == Errc::acces || why.code() == Errc::perm;
     return api_error(refused ? 403 : 503,
                      refused ? "forbidden" : "unreachable",

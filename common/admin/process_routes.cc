@@ -2,6 +2,7 @@
 #include "common/admin/process_routes.h"
 
 #include "common/base/log.h"
+#include "common/env/daemon.h"
 #include "common/env/profiler.h"
 #include "common/env/restart.h"
 
@@ -78,9 +79,12 @@ void restart(Loop& loop, const ApiRequest& request, const ApiDone& done) {
 }  // namespace
 
 Json process_json(const std::string& name, const Loop& loop, const HttpCompanion* http) {
+    const Nanos expiry = http ? http->certificate_expiry() : 0;
     return running_json(name).merge(
         {{"clock_ms", loop.wall_now() / kMillisecond},
+         {"host_name", start_id() == 0 ? Json() : Json(host_name())},  // 0: in a simulation
          {"debug_log", log_enabled(LogLevel::debug)},
+         {"certificate_expiry_seconds", expiry == 0 ? Json() : Json(expiry / kSecond)},
          {"http_address", Json::unless_empty(http ? http->address() : "")},
          {"http_trouble", Json::unless_empty(http ? http->trouble() : "")}});
 }

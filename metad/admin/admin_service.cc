@@ -3,6 +3,7 @@
 
 #include "common/admin/process_routes.h"
 #include "common/base/words.h"
+#include "metad/admin/history/order_text.h"
 #include "metad/admin/routes.h"
 #include "metad/backup/keeper.h"
 #include "metad/service/leader/porter.h"
@@ -24,17 +25,6 @@ void serve(Here& here, const Route& route, const ApiRequest& request, const ApiD
     }));
 }
 
-void copy_series(Here& here) {
-    here.asker.ask(here.consensus.leader_address(),
-                   {"GET", "/stats/series", {{"after", here.series.newest_ms()}}},
-                   kRpcTimeout,
-                   [&here](const ApiAnswer& leader) {
-                       if (here.office() != nullptr) return;
-                       for (const Json& point : leader.json["items"].items())
-                           here.series.add(point);
-                   });
-}
-
 LocalReplicas local_replicas(Here& here) {
     const auto last_group = [&here] {
         const auto all = here.volumes->all();
@@ -49,7 +39,7 @@ LocalReplicas local_replicas(Here& here) {
 struct AdminService::Leadership {
     Leadership(Here& here, const JobContext& context, BlockRecount::Backlog& recounts)
         : jobs(context, local_replicas(here), recounts),
-          health(context, jobs, here.series, here.problems_since),
+          health(context, jobs, here.history.series(), here.problems_since),
           office{here, context.parts, jobs, health} {}
 
     LeaderJobs jobs;
@@ -74,7 +64,9 @@ AdminService::AdminService(const Parts& parts)
       audit_(parts.audit),
       ticker_(parts.loop) {
     router_.name_of_key = [this, plain = router_.name_of_key](uint64_t credential) {
-        const wire::CredentialT* key = here_.state.credential(credential);
+        ClusterReads& keys =
+            here_.group() == 0 ? here_.state : here_.service.settings().cluster->state;
+        const wire::CredentialT* key = keys.credential(credential);
         return key ? name_of(*key) : plain(credential);
     };
     router_.has_volumes = here_.group() == 0;
@@ -92,10 +84,16 @@ AdminService::AdminService(const Parts& parts)
 Router::Noted AdminService::note(const ApiRequest& request, const std::string& what) {
     Office* open = here_.service.settings().keys && here_.group() == 0 ? office() : nullptr;
     const Router::Noted audited = open ? begin_audit(open->leader, request, what) : nullptr;
-    return [this, audited, what, who = request.caller](const std::string& result) {
+    const std::string phrase = order_text(request);
+    return [=, this, who = request.caller](const std::string& result) {
         if (audited) audited(result);
-        if (result != "no_leader")
-            here_.note(LogLevel::info, "ORDER", "", what + " from " + who + ": " + result);
+        if (result == "no_leader") return;
+        LFS_LOG(info, "ORDER: {} from {}: {}", what, who, result);
+        // A mistyped command is no event; the log and the audit have it.
+        if (here_.group() != 0 || result == "bad_request" || result == "not_found") return;
+        const std::string text = fmt::format(
+            "{}{}, by {}", result == "ok" ? "" : "failed to ", phrase.empty() ? what : phrase, who);
+        here_.history.record({metad_name(here_.self()), "ORDER", "", text, what});
     };
 }
 
@@ -117,6 +115,10 @@ std::string AdminService::state_line() {
 
 void AdminService::tick() {
     if (here_.backups) here_.backups->tick();
+    if (here_.group() == 0 && loop_.now() - pulled_at_ >= kSurveyEvery) {
+        pulled_at_ = loop_.now();
+        here_.history.pull([this] { here_.history.flush(); });
+    }
     if (audit_) ignore(audit_->follow(here_.state, loop_.wall_now()), "again with the next beat");
     if (!here_.consensus.leader()) return;
     const Nanos now = here_.leader_known_at = loop_.now();
@@ -131,7 +133,6 @@ void AdminService::tick() {
     }
     if (now - copied_at_ < kSurveyEvery || here_.group() != 0) return;
     copied_at_ = now;
-    if (here_.http != nullptr) copy_series(here_);  // else nobody can ask for the dashboard here
     asker_.ask(here_.consensus.leader_address(),
                {"GET", "/status"},
                kRpcTimeout,

@@ -4,7 +4,7 @@
 // single-thread: the metad loop.
 #pragma once
 
-#include "common/admin/router.h"
+#include "common/admin/shutdown_wait.h"
 #include "common/env/own_loop.h"
 #include "metad/admin/audit.h"
 #include "metad/admin/health/repair_events.h"
@@ -30,6 +30,7 @@ public:
     explicit AdminService(const Parts& parts);
 
     Router& router() { return router_; }
+    ShutdownWait& shutdown() { return shutdown_; }
     Here& here() { return here_; }
     void use(backup::Keeper& backups) { here_.backups = &backups; }
     std::string state_line();  // "leader of term 7, healthy"
@@ -46,12 +47,13 @@ private:
     Asker asker_;
     Here here_;
     Router router_;
+    ShutdownWait shutdown_{loop_, asker_, router_};
     std::weak_ptr<Leadership> leadership_;
     std::optional<AuditFile> audit_;
     BlockRecount::Backlog recounts_;
     RepairEvents repair_events_;
     Timer ticker_;
-    Nanos copied_at_ = 0;
+    Nanos copied_at_ = 0, pulled_at_ = 0;
 };
 
 }  // namespace lumeofs::metad

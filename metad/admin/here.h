@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// Here: this metad as its handlers see it, whether it leads or not; and the events that it has
-// seen. Events are kept in memory, and each is a line of the log, too.
+// Here: this metad as its handlers see it, whether it leads or not.
 // single-thread: the metad loop.
 #pragma once
 
-#include <deque>
-
 #include "common/admin/asker.h"
 #include "common/base/log.h"
+#include "common/base/words.h"
 #include "common/env/http_companion.h"
-#include "metad/admin/health/series.h"
+#include "metad/admin/history/cluster_history.h"
 #include "metad/admin/routes/settings.h"
 #include "metad/jobs/base/polling.h"
 #include "metad/service/metad_service.h"
@@ -19,11 +17,6 @@ class Keeper;
 }
 
 namespace lumeofs::metad {
-
-struct Event {
-    Nanos wall = 0;
-    std::string code, subject, text;
-};
 
 class AdminService;
 struct Office;
@@ -42,8 +35,6 @@ public:
 };
 
 struct Here {
-    static constexpr size_t kEventsKept = 10'000;
-
     Loop& loop;  // forgets its tasks with this object
     Consensus& consensus;
     StateMachine& state;
@@ -54,12 +45,11 @@ struct Here {
     std::vector<std::string> peers;   // the addresses in its configuration
     std::function<Office*()> office;  // null: it does not lead
     bool is_open = false;             // others can reach it without a key
-    std::deque<Event> events = {};    // the newest first
     // By code and subject. Followers copy it, so that a new leader knows since when.
     std::map<std::string, Nanos> problems_since = {};
     Nanos leader_known_at = loop.now();
-    Series series = {};
-    LocalSettings settings = {};  // of group 0
+    ClusterHistory history{loop, asker, consensus, service.settings().self};  // of group 0
+    LocalSettings settings = {};                                              // of group 0
     backup::Keeper* backups = nullptr;
     OwnVolumes* volumes = nullptr;  // of group 0
 
@@ -70,8 +60,7 @@ struct Here {
               const std::string& subject,
               const std::string& text) {
         if (log_enabled(level)) log_line(level, fmt::format("{}: {}", code, text));
-        events.push_front({loop.wall_now(), std::string(code), subject, text});
-        if (events.size() > kEventsKept) events.pop_back();
+        if (group() == 0) history.record({metad_name(self()), std::string(code), subject, text});
     }
 };
 

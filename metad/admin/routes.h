@@ -19,7 +19,7 @@ using AskHere = void(Here&, const ApiRequest&, const ApiDone&);
 using AskLeader = void(Office&, const ApiRequest&, const ApiDone&);
 
 // cluster.cc: the cluster in one look
-AskHere cluster_health, own_health, own_status, list_events;
+AskHere cluster_health, own_health, own_status;
 AskLeader cluster_status, list_sessions, evict_session;
 // settings.cc: cluster-wide settings; clients.cc: the clients of all volumes
 AskLeader cluster_config, change_setting, list_all_clients;
@@ -29,7 +29,7 @@ AskLeader list_locks, break_locks;
 AskLeader list_nodes, show_node, set_maintenance, set_decommission, decommission_status,
     remove_node, readmit_node;
 // node_disks.cc: the disks of a chunkd
-AskLeader ask_about_disks;
+AskLeader ask_about_disks, remove_disk;
 // group.cc: the metads
 AskHere group_status, who_leads, readmit_member, compact_log, recover_group;
 AskLeader list_members, add_member, promote_member, remove_member, transfer_leadership,
@@ -43,6 +43,10 @@ AskLeader list_owner_quotas, set_owner_quota, start_owner_count;
 // snapshot_routes.cc: schedules and rollback
 AskLeader list_snapshot_schedules, set_snapshot_schedule, end_snapshot_schedule, start_rollback,
     show_or_cancel_rollback;
+// largest_directories.cc, snapshot_diff.cc: scans of a tree
+AskLeader find_largest, compare_snapshots;
+// activity.cc: the sources of load; user_requests.cc: users without a key
+AskLeader list_activity, answer_user;
 // mutes.cc: known problems
 AskLeader mute;
 // trash.cc: removed files
@@ -50,6 +54,8 @@ AskLeader list_trash, restore_trash, purge_trash;
 // upkeep.cc: work on the whole cluster
 AskLeader recovery_status, start_recovery, set_speed, rebalance_status, start_rebalance,
     stop_rebalance, ask_about_garbage, optimize, rebuild_shards;
+// shutdown.cc: stopping the cluster, or a host
+AskLeader show_cluster_stop, set_cluster_stop, list_own_mounts, judge_departure;
 // write_fence.cc: no client writes
 AskLeader show_write_fence, set_write_fence;
 // mirrors.cc: the other site
@@ -69,7 +75,11 @@ Json restored_to(const Leader& leader);
 AskHere hold_key, give_tickets, check_token;
 AskLeader list_tokens, create_token, revoke_token, enrol, show_keys, rotate_key, retire_keys,
     renew_key, list_audit;
+AskLeader extend_token, replace_token;
 Result<auth::ClusterKeys*> keys_of(const Here& here);
+Json dormant_key_holders(Office& at);
+// export_routes.cc: which addresses may mount
+AskLeader list_exports, set_export, remove_export, reset_exports;
 // volumes.cc: the map
 AskLeader list_volumes, show_volume, list_map_changes, create_volume, rename_volume, delete_volume,
     move_volume, set_hosting;
@@ -79,8 +89,12 @@ AskLeader ask_named_volume, find_directory;
 void ask_volume(Here& here, const Volume& volume, const ApiRequest& request, const ApiDone& done);
 Json share_of(const Leader& leader);
 void pass_to_all_volumes(Office& at, const ApiRequest& request);
+// history_routes.cc: charts and events
+AskHere list_events, stats_series, send_history;
+// usage_metrics.cc
+void answer_with_usage_metrics(Office& at, Metrics out, const ApiDone& done);
 // monitoring.cc: figures
-AskHere metrics, stats, stats_series;
+AskHere metrics, stats;
 AskLeader slow_requests, disk_stats, scrape_targets;
 
 struct Route {
@@ -95,12 +109,17 @@ inline constexpr Route kRoutes[] = {
     {"GET /cluster/config", Right::view, cluster_config},
     {"PUT /cluster/config/* value", Right::admin, change_setting},
     {"DELETE /cluster/config/*", Right::admin, change_setting},
+    {"GET /cluster/stop", Right::view, show_cluster_stop},
+    {"POST /cluster/stop enable", Right::admin, set_cluster_stop},
+    {"GET /login/mounts", Right::admin, list_own_mounts},
+    {"GET /login/departure node needed", Right::any, judge_departure},
     {"GET /health", Right::view, own_health},
     {"GET /status", Right::view, own_status},
     {"POST /mutes/* node for", Right::operate, mute},
     {"DELETE /mutes/* node", Right::operate, mute},
-    {"GET /events limit own", Right::view, list_events},
+    {"GET /events limit own after kind", Right::view, list_events},
     {"GET /clients limit", Right::view, list_all_clients},
+    {"GET /activity by limit", Right::admin, list_activity},
     {"GET /sessions limit after", Right::view, list_sessions},
     {"DELETE /sessions/*", Right::admin, evict_session},
     {"GET /locks path inode limit", Right::view, list_locks},
@@ -118,7 +137,7 @@ inline constexpr Route kRoutes[] = {
     {"POST /nodes/*/readmit", Right::admin, readmit_node},
     {"GET /nodes/*/disks", Right::view, ask_about_disks},
     {"POST /nodes/*/disks path anyway", Right::admin, ask_about_disks},
-    {"DELETE /nodes/*/disks path lost", Right::admin, ask_about_disks},
+    {"DELETE /nodes/*/disks path lost anyway", Right::admin, remove_disk},
     {"POST /nodes/*/disks/replace path with anyway", Right::admin, ask_about_disks},
     {"POST /nodes/*/disks/drain path", Right::operate, ask_about_disks},
     {"DELETE /nodes/*/disks/drain path", Right::operate, ask_about_disks},
@@ -157,6 +176,7 @@ inline constexpr Route kRoutes[] = {
     {"GET /file path inode after", Right::view, show_file},
 
     {"GET /dirstat path", Right::view, show_sums},
+    {"GET /dirstat/largest path by count depth after", Right::admin, find_largest},
     {"GET /policy path", Right::view, show_or_set_policy},
     {"PUT /policy path policy", Right::admin, show_or_set_policy},
     {"DELETE /policy path", Right::admin, show_or_set_policy},
@@ -171,6 +191,7 @@ inline constexpr Route kRoutes[] = {
     {"POST /snapshots path name", Right::operate, make_snapshot},
     {"DELETE /snapshots path name", Right::admin, remove_snapshot},
     {"POST /snapshots/rename path name to", Right::operate, rename_snapshot},
+    {"GET /snapshots/diff path from to limit after", Right::admin, compare_snapshots},
     {"GET /snapshots/schedules path limit after", Right::view, list_snapshot_schedules},
     {"PUT /snapshots/schedules path every keep", Right::admin, set_snapshot_schedule},
     {"DELETE /snapshots/schedules path inode every", Right::admin, end_snapshot_schedule},
@@ -224,6 +245,12 @@ inline constexpr Route kRoutes[] = {
      Right::admin,
      create_token},
     {"DELETE /tokens/*", Right::admin, revoke_token},
+    {"POST /tokens/*/extend expires", Right::admin, extend_token},
+    {"POST /tokens/*/replace expires", Right::admin, replace_token},
+    {"GET /exports", Right::view, list_exports},
+    {"PUT /exports network path volume ro squash anyway", Right::admin, set_export},
+    {"DELETE /exports network volume anyway", Right::admin, remove_export},
+    {"POST /exports/reset anyway", Right::admin, reset_exports},
     {"GET /keys", Right::admin, show_keys},
     {"POST /keys/rotate", Right::admin, rotate_key},
     {"POST /keys/retire", Right::admin, retire_keys},
@@ -233,11 +260,15 @@ inline constexpr Route kRoutes[] = {
     {"POST /login/renew", Right::any, renew_key},
     {"POST /login/check token address", Right::any, check_token},
     {"POST /login/hold key", Right::admin, hold_key},
+    {"POST /login/user session uid gid groups directory route arguments",
+     Right::glance,
+     answer_user},
     {"GET /login/tickets", Right::view, give_tickets},
 
     {"GET /metrics", Right::view, metrics},
     {"GET /stats own", Right::view, stats},
-    {"GET /stats/series after node", Right::view, stats_series},
+    {"GET /stats/series after node span", Right::view, stats_series},
+    {"GET /login/history cursor", Right::admin, send_history},
     {"GET /stats/disks", Right::view, disk_stats},
     {"GET /stats/slow-requests", Right::view, slow_requests},
     {"GET /prometheus/targets", Right::view, scrape_targets},

@@ -35,6 +35,7 @@ struct MirrorWalkT;
 namespace lumeofs::metad {
 
 struct Tables;
+struct TreeDiff;
 
 // Grants in one layout; `next_index` of the reply is where to go on, 0 = that was all.
 inline constexpr uint32_t kMaxGrantsPerReply = 512;
@@ -123,6 +124,8 @@ public:
     bool tail_uncut(InodeId ino);
     std::vector<GrowerRow> growers(InodeId after, uint32_t limit);  // ascending by inode
     std::vector<InodeId> orphans(InodeId after, uint32_t limit);    // unlinked, kept because open
+    bool records_holders();                                         // of orphans (orphans.h)
+    std::vector<SessionId> holders_of(InodeId orphan);
     std::set<ChunkId> take_truncated();  // since the last call; a hint that is not replicated
     bool is_dropping_chunks();           // a deletion or truncation is still being applied in steps
     // This command would have something to do.
@@ -154,6 +157,7 @@ public:
     std::vector<RuleRow> quotas(InodeId after, uint32_t limit);  // ascending
     void add_quota_rooms(InodeId ino, wire::MetaReplyT* reply);
     bool has_owner_quotas();
+    bool counts_towards_quota(InodeId orphan);
     Accounting accounting();
     // Those with usage or a quota, ascending; kBeforeOwners begins. Some may have neither any more.
     std::vector<InodeId> owner_accounts(InodeId after, uint32_t limit, bool only_limited);
@@ -171,11 +175,14 @@ public:
                                         uint32_t limit);
     // One of its names, from the root of the snapshot down. Nothing: the snapshot has none.
     std::optional<std::string> path_in(const SnapshotRow& snapshot, InodeId ino);
+    void advance(TreeDiff* diff);  // by one bounded step (tree_diff.h)
 
     Sums in_trash();  // of the inodes that only the trash has
     std::vector<TrashRow> trash_before(uint64_t entry, uint32_t limit);  // the newest first
     std::vector<TrashRow> trash_after(uint64_t entry, uint32_t limit);   // the oldest first
+    std::vector<TrashRow> young_trash(uint64_t before, uint32_t limit);  // likewise
     std::optional<TrashRow> last_trashed(InodeId parent, std::string_view name);
+    std::optional<TrashRow> last_trashed_of(uint32_t uid, InodeId parent, std::string_view name);
     // Also of what only the trash has. The place is its name, or the one that it had last.
     std::optional<wire::AttrT> any_inode(InodeId ino);
     std::optional<Place> last_place_of(InodeId ino);
@@ -211,6 +218,10 @@ public:
     // Other chunks of its family, coded ones too: the first, and the nearest older and newer ones.
     // Snapshot versions from cluster format 1 count too.
     std::vector<ChunkRow> relatives(const ChunkRow& row, uint32_t per_side);
+    // Only the owner is known until the index of Feature::chunk_users is complete.
+    ChunkUsers users_of(const ChunkRow& row, Piece after, uint32_t limit);
+    // Its owner, or else one of the first users, preferably with a name. Inode 0: there is none.
+    Piece user_of(const ChunkRow& row);
     // A snapshot in which the chunk's last owner still has it.
     std::optional<FileVersion> old_version_with(const ChunkRow& row);
     // The family under which such versions store their shards; 0 for other chunks.

@@ -112,8 +112,16 @@ std::vector<TrashRow> TreeReads::trash_before(uint64_t entry, uint32_t limit) {
 std::vector<TrashRow> TreeReads::trash_after(uint64_t entry, uint32_t limit) {
     return tables().trash.oldest_first(entry, TrashTable::kEnd, limit);
 }
+std::vector<TrashRow> TreeReads::young_trash(uint64_t before, uint32_t limit) {
+    return tables().trash.oldest_young(before, limit);
+}
 std::optional<TrashRow> TreeReads::last_trashed(InodeId parent, std::string_view name) {
     return tables().trash.last_named(parent, name);
+}
+std::optional<TrashRow> TreeReads::last_trashed_of(uint32_t uid,
+                                                   InodeId parent,
+                                                   std::string_view name) {
+    return tables().trash.last_owned(uid, parent, name);
 }
 
 std::optional<wire::AttrT> TreeReads::any_inode(InodeId ino) {

@@ -11,6 +11,7 @@
 #include "metad/service/chunks/mark_trimmer.h"
 #include "metad/service/cluster_follower.h"
 #include "metad/service/leader/cluster_settings.h"
+#include "metad/service/leader/export_rules.h"
 #include "metad/service/mirror_service.h"
 #include "metad/service/node_service.h"
 #include "metad/service/repair/housekeeper.h"
@@ -81,6 +82,7 @@ struct MetadService::Leadership {
             if (may_plan()) planner.go_on();
         });
         slow.repeat(kBeat, [this] {
+            if (!sessions.recovery().is_running()) sessions.orphans().tick();
             housekeeper.tick();
             marks.tick();
             copies.tick();
@@ -141,11 +143,26 @@ void MetadService::set_disk(const DiskRoom& disk) {
     if (leadership_) leadership_->leader->disk = disk;
 }
 
-// Each session gets its export anew when it attaches.
 void MetadService::set_exports(const ExportRules& rules) {
-    const bool were_none = std::exchange(*settings_.exports, rules).empty();
-    if (!leadership_ || (were_none && rules.empty())) return;
-    for (auto& [id, session] : leadership_->leader->sessions) session.attached = false;
+    file_exports_ = rules;
+    exports_standing_.reset();
+    update_exports();
+}
+
+// Each session gets its export anew when it attaches. A reload also resolves the paths again.
+const ExportRules& MetadService::update_exports() {
+    ExportRules& rules = *settings_.exports;
+    const uint64_t standing = settings_.cluster ? settings_.cluster->standing() : 0;
+    if (exports_standing_ == standing) return rules;
+    const bool is_reload = !std::exchange(exports_standing_, standing);
+    const auto table = settings_.cluster ? record::ExportTable::load(settings_.cluster->records())
+                                         : record::ExportTable();
+    const ExportRules before =
+        std::exchange(rules, rules_in_force(table, settings_.self, file_exports_));
+    if (leadership_ && (before != rules || (is_reload && !rules.empty()))) {
+        for (auto& [id, session] : leadership_->leader->sessions) session.attached = false;
+    }
+    return rules;
 }
 
 Leader* MetadService::leader() { return leadership_ ? leadership_->leader.get() : nullptr; }
@@ -291,6 +308,7 @@ void MetadService::on_request(RpcPeer& peer, RpcRequest request) {
         directions_.answer(*settings_.cluster, peer, request, loop_.now()))
         return;
     if (!leadership_ || !state_.is_bootstrapped()) return name_leader(request);
+    update_exports();
     // Held for the call: an answer that is given inside may end this leadership.
     const std::shared_ptr<Leadership> leadership = leadership_;
     const bool of_client =

@@ -42,7 +42,10 @@ void NamespaceService::handle_query(const RpcPeer& peer, const RpcRequest& reque
     leader_.consensus.read_barrier(leader_.guarded([this, asked](const Status& status) {
         if (!status.is_ok())
             return asked->responder.reply_ok(error_reply(status.code(), status.text()));
-        sessions_.recovery().when_done(leader_.guarded([this, asked] { query(asked); }));
+        const Task go = [this, asked] {
+            sessions_.recovery().when_done(leader_.guarded([this, asked] { query(asked); }));
+        };
+        if (!asked->query.op.AsStatFs() || !sessions_.orphans().defers(go)) go();
     }));
 }
 
@@ -141,7 +144,11 @@ bool NamespaceService::waits_for_logs(const std::shared_ptr<Asked>& asked, Inode
         if (dir || target) inodes.push_back(dir ? InodeId{dir->parent} : target);
     }
     const SessionId session{asked->query.session};
-    const Task again = [this, asked] { query(asked); };
+    leader_.requests->mark(asked->trace, &TimeParts::queue);
+    const Task again = [this, asked] {
+        leader_.requests->mark(asked->trace, &TimeParts::recall);
+        query(asked);
+    };
     const auto* list = asked->query.op.AsReadDir();
     if (asked->overtaken || asked->query.op.AsGetLayout() || (list && list->write))
         return sessions_.directories().revoke_covers(session, inodes, again);

@@ -37,6 +37,9 @@ Status check_asker(Leader& leader, SessionId id, const wire::MutationOpUnion& op
     if (!session) return Status(Errc::no_session, "the session was ended");
     if (session->lapse == Lapse::committed) return Status(Errc::unavailable, "attach first");
     if (leader.passes.has_ended(session->credential)) return Status(Errc::acces);
+    // A file must not be emptied for a rewrite that cannot follow.
+    if (op.AsSetAttr() && wire::footprint_of(op).may_cut)
+        LFS_TRY(leader.check_not_stopped(id, InodeId{op.AsSetAttr()->ino}));
     return ExportGuard(leader, id).check(op);
 }
 
@@ -212,6 +215,15 @@ MutationPhase NamespaceService::admit(const RunningPtr& run) {
     if (++run->attempts > 100) {
         return run->refuse(Status(Errc::unavailable, "the names keep changing; try again"));
     }
+    if (const auto* set = mutation.op.AsSetAttr();
+        set && (set->valid & static_cast<uint32_t>(wire::SetAttrBits::size)) != 0) {
+        const auto decided = [this, run](const Status& verdict) {
+            advance(run, verdict.is_ok() ? Phase::restart : run->refuse(verdict));
+        };
+        RunningPrograms& programs = sessions_.files().programs();
+        if (programs.defers(run->session, InodeId{set->ino}, FileUse::write, decided))
+            return Phase::suspended;
+    }
     run->targets = leader_.state.lease_targets(mutation.op);
     run->touched = run->targets;
     for (const auto& name : print.names) run->touched.push_back(name.parent);
@@ -227,8 +239,13 @@ MutationPhase NamespaceService::admit(const RunningPtr& run) {
 
 // True: the mutation starts over when another session has sent its log.
 bool NamespaceService::revoke_covers(const RunningPtr& run, const std::vector<InodeId>& inodes) {
-    return sessions_.directories().revoke_covers(
-        run->session, inodes, resume_at(run, Phase::restart));
+    const Task again = leader_.guarded([this, run] {
+        leader_.requests->mark(run->trace, &TimeParts::recall);
+        advance(run, Phase::restart);
+    });
+    const bool waits = sessions_.directories().revoke_covers(run->session, inodes, again);
+    if (waits) leader_.requests->mark(run->trace, &TimeParts::queue);
+    return waits;
 }
 
 // In ascending order of inodes, each blocked once it is ours: two mutations cannot wait for each
@@ -324,7 +341,9 @@ MutationPhase NamespaceService::propose_single(const RunningPtr& run) {
         const bool file = attr && (S_ISREG(attr->mode) || S_ISLNK(attr->mode));
         const bool wanted = file && (run->mutation.op.AsRename() != nullptr || opening_ > 0);
         if (wanted || leader_.leases.is_open(victim)) command.openers.push_back(victim.value);
+        sessions_.orphans().add_holds(victim, &command.holds);
     }
+    const std::vector<wire::OrphanHold> holds = command.holds;
     run->directories = sessions_.news().concerned(run->mutation);
     command.mutation = std::make_unique<wire::MutationT>(run->mutation);
     wire::CommandOpUnion op;
@@ -333,7 +352,9 @@ MutationPhase NamespaceService::propose_single(const RunningPtr& run) {
     const int opens = make != nullptr && make->open_flags != 0 ? 1 : 0;
     opening_ += opens;
     sessions_.gates().proposed(run->mutation.op);
-    leader_.propose_raw(std::move(op), [this, run, opens](Result<Bytes> reply) {
+    leader_.propose_raw(std::move(op), [this, run, opens, holds](Result<Bytes> reply) {
+        for (const wire::OrphanHold& hold : holds)
+            sessions_.orphans().check_closed(SessionId{hold.session()}, InodeId{hold.ino()});
         advance(run, take_reply(run, std::move(reply)));
         opening_ -= opens;
     });

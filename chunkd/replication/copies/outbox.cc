@@ -208,7 +208,7 @@ void Outbox::send_report(wire::ReportMembersT message) {
         for (const auto& grant : reply->grants) {
             const auto asked = grant ? for_room.find(grant->chunk) : for_room.end();
             if (asked == for_room.end() || asked->second != grant->epoch) continue;
-            if (grant->joiner == 0) on_.on_full(ChunkId{grant->chunk});
+            on_.on_full(ChunkId{grant->chunk}, grant->joiner != 0);
         }
     };
     wire::NodeOpUnion op;

@@ -26,8 +26,8 @@ public:
         std::function<void(const wire::ConfigReplyT&)> on_configs;
         // It has answered about this chunk, and what it said was adopted; not ok: it could not be.
         std::function<void(ChunkId, const Status&)> on_answered;
-        // It has no node with room for a copy of this chunk.
-        std::function<void(ChunkId)> on_full;
+        // It has no node with room for a copy of this chunk, except possibly its joiner.
+        std::function<void(ChunkId, bool has_joiner)> on_full;
         std::function<void(NodeId)> on_link_failed;
         // Another node has doubts about these chunks, which are ours to settle.
         std::function<void(const std::vector<ChunkId>&)> on_doubts;

@@ -186,8 +186,8 @@ void ChunkReplica::told_reached(const WriteName& reached, Epoch goes_on) {
     if (confirms && knows && copy_.applied() >= confirmation_.reached()) confirmed();
 }
 
-void ChunkReplica::told_full() {
-    if (const auto lead = primaryship_) lead->room().told_full();
+void ChunkReplica::told_full(bool has_joiner) {
+    if (const auto lead = primaryship_) lead->room().told_full(has_joiner);
 }
 
 // ------------------------------------------------------------------------------- time, other nodes

@@ -57,8 +57,8 @@ public:
     // How far commits say that the chunk has got; and, if it may go on from what is left, the epoch
     // in which it does.
     void told_reached(const WriteName& reached, Epoch goes_on);
-    // No other node has room for a copy either.
-    void told_full();
+    // No other node has room for a copy either, except possibly the joiner.
+    void told_full(bool has_joiner);
 
     // A primary fills us; a member repairs blocks, or compares the end of its copy with ours.
     void on_compare(NodeId sender,

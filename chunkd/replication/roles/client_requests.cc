@@ -262,6 +262,11 @@ void ClientRequests::handle(const std::shared_ptr<ClientRead>& read) {
         const auto primary = replica_.primaryship();
         if (primary && primary->room().is_stuck()) return answer(read->answer, Errc::nospc);
     }
+    // An fallocate asks for the reserved ranges first, and must fail as its write would.
+    if (read->reserved_too && (plan.step == ReadStep::wait || plan.step == ReadStep::settle)) {
+        const auto primary = replica_.primaryship();
+        if (primary && primary->room().none_to_settle()) return answer(read->answer, Errc::nospc);
+    }
     switch (plan.step) {
         case ReadStep::ask: return ask_metad(read);
         case ReadStep::redirect:

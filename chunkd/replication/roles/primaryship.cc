@@ -369,7 +369,7 @@ void Primaryship::filling_broke_off(Errc why) {
             "chunk {}: filling node {} broke off: {}",
             copy_.chunk().value,
             filling_->node().value,
-            errc_name(why));
+            errc_text(why));
     host_.wake(copy_.chunk());
     if (is_joining()) return filling_->give_up(why);
     filling_ = std::make_shared<Filling>(*filling_, why);

@@ -94,7 +94,10 @@ void Room::tick(Nanos now) {
     requests_.run_waiting();
 }
 
-void Room::told_full() {
+void Room::told_full(bool has_joiner) {
+    // A primary without room to create or settle its own replica can never finish filling a joiner.
+    const bool can_fill = copy_.role() != Role::recovering || copy_.trouble.why != Errc::nospc;
+    if (has_joiner && can_fill) return;
     if (copy_.role() != Role::serving && !cannot_settle()) return;
     full_until_ = host_.loop().now() + kFullKnown;
     if (copy_.role() == Role::serving) {

@@ -36,8 +36,8 @@ public:
     // Our disk has refused a write.
     void refused() { own_full_ = true; }
     void tick(Nanos now);
-    // Metad says that no other node has room for a copy either.
-    void told_full();
+    // Metad says that no other node has room for a copy either, except possibly the joiner.
+    void told_full(bool has_joiner);
     // Writes in doubt, and the origin's bytes, come before all others, and nobody has room even for
     // them.
     bool none_to_settle() const;

@@ -62,11 +62,12 @@ Disk::Disk(FileSystem& fs,
              claimed_.identity.uuid_low),
       witness_(fs_, claimed_.identity.dir, claimed_.identity.uuid_low),
       space_(fs, fs_, loop_, options, health_, home_, wal_),
+      probe_(fs, loop, fs_.queue(), claimed_.identity.dir),
       chunks_(health_, index_, options.cache_bytes),
       bad_blocks_(loop_, options, health_, stats),
       blocks_(health_, wal_, home_, bad_blocks_, options.read_cache_bytes),
       prefetch_(loop_, fs_, health_, chunks_, blocks_, home_),
-      scrub_(fs_, health_, chunks_, blocks_, prefetch_),
+      scrub_(loop_, fs_, health_, chunks_, blocks_, prefetch_),
       log_(loop_, fs_.queue(), health_, wal_, home_, chunks_, stats, [this] { written(); }),
       index_writer_(fs_, health_, index_, chunks_, home_),
       checkpoints_(
@@ -170,6 +171,7 @@ void Disk::begin_service() {
     log_.durable_batch();
     fs_.start();
     space_.start();
+    probe_.start();
     queue().workers().limit_waits(DiskQueue::kBlockingMax, claimed_.lock);
     reclaimer_.count_deleted();
     last_write_ = loop_.now();
@@ -188,6 +190,7 @@ void Disk::stop(const Status& why) {
     checkpoints_.stop();
     background_timer_.stop();
     witness_timer_.stop();
+    probe_.stop();
     log_.stop(health_.error());
     queue().stop(why);
     loop_.post([this, why] {
@@ -568,6 +571,8 @@ DiskInfo Disk::info() {
     info.file_system = space_.file_system_id();
     info.missing = claimed_.missing;
     info.draining = draining;
+    info.scrubbed_at = scrub_.completed_at();
+    info.scrubbed_bytes = scrub_.verified_bytes();
     info.removed = health_.is_closed();
     info.chunks = chunks_.living();
     info.trash = chunks_.in_trash();

@@ -57,10 +57,12 @@ Result<GarbageReply> parse_garbage(const ApiAnswer& answer) {
 Result<DiskFiguresByPath> parse_disk_figures(const ApiAnswer& answer) {
     const auto read = [](const ReplyObject& reply, DiskFiguresByPath& disks) {
         for (const ReplyObject& disk : reply.items("disks")) {
-            disks[disk.value("path").text()] = {disk.value("reads"),
-                                                disk.value("writes"),
-                                                disk.value("p50_ms"),
-                                                disk.value("p99_ms")};
+            disks[disk.value("path").text()] = {
+                disk.value("reads"),
+                disk.value("writes"),
+                disk.value("p50_ms"),
+                disk.value("p99_ms"),
+                disk.has("scrubbed_at") ? disk.value("scrubbed_at") : Json()};
         }
     };
     return parse_reply<DiskFiguresByPath>(answer, read);
@@ -98,6 +100,9 @@ DaemonStatus parse_daemon_status(const Json& json) {
     read_chunkd_status(is_chunkd ? reply : ReplyObject(json, &not_required), status);
 
     // The remaining keys depend on the role or the release.
+    status.certificate_expiry =
+        kSecond * static_cast<Nanos>(std::min<uint64_t>(json["certificate_expiry_seconds"].number(),
+                                                        INT64_MAX / kSecond));
     status.stalling = json["stalling"].text();
     status.repaired_blocks = json["repaired_blocks"].number();
     status.backup_trouble = text_unless_null(json["backup"]["trouble"]);

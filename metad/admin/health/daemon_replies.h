@@ -33,6 +33,7 @@ Result<GarbageReply> parse_garbage(const ApiAnswer& answer);
 // GET /stats of a chunkd
 struct DiskFigures {
     Json reads, writes, p50_ms, p99_ms;  // only relayed
+    Json scrubbed_at;                    // null from release 0.2.0
 };
 using DiskFiguresByPath = std::map<std::string, DiskFigures>;
 Result<DiskFiguresByPath> parse_disk_figures(const ApiAnswer& answer);
@@ -66,6 +67,7 @@ struct DaemonStatus {
     std::string start, http_address;
     std::optional<std::string> http_trouble;
     uint64_t clock_ms = 0;
+    Nanos certificate_expiry = 0;  // 0: no HTTPS, or release 0.2.0
     bool is_open = false, debug_log = false;
     std::map<std::string, Setting, std::less<>> settings;  // empty from release 3cbf8ef
     double io_latency_ms = 0;

@@ -5,6 +5,7 @@
 
 #include "common/base/words.h"
 #include "metad/admin/health/chunk_titles.h"
+#include "metad/admin/health/host_problems.h"
 #include "metad/admin/health/quota_states.h"
 #include "metad/admin/health/volume_trouble.h"
 #include "metad/service/repair/planner.h"
@@ -24,6 +25,16 @@ Problem::Step look_at_host(const std::string& address, std::string_view role) {
 // --- chunkds -------------------------------------------------------------------------------------
 
 std::string impact_of_absence(const Facts& facts, const ChunkdFacts& node) {
+    if (node.missing || (facts.count.all_short() == 0 && !facts.count.whole))
+        return "its replicas are unavailable; do not stop another chunk server now";
+    if (facts.count.all_short() == 0) {
+        if (const uint64_t few = facts.of_volumes("short"); few > 0)
+            return format("other volumes have {} with too few replicas", count_text(few, "chunk"));
+        return facts.chunkds_online() < facts.wanted
+                   ? format("no stored data is affected, but new data cannot get {}",
+                            count_text(facts.wanted, "replica"))
+                   : "no stored data is affected, but the cluster has less space";
+    }
     std::string text =
         format("the cluster has {} with too few replicas{}, of {} in total",
                chunks_text(facts, facts.count.all_short()),
@@ -99,16 +110,7 @@ void look_at_online(const Facts& facts, const ChunkdFacts& node, Problems& found
                                 size_text(node.free_bytes),
                                 size_text(node.used_bytes))});
     }
-    std::vector<std::string> failed;
-    for (const auto& disk : node.disks) {
-        if (disk.failed) failed.push_back(disk.path);
-    }
-    if (!failed.empty()) {
-        found.push_back(
-            {"DISK_FAILED",
-             name,
-             format("{}: disk {} failed and was taken offline", name, fmt::join(failed, ", "))});
-    }
+    diagnose_disks(node, found);
     if (node.maintenance_until == 0) return;
     const std::string why = why_not_stop(facts, node);
     found.push_back(
@@ -122,7 +124,8 @@ void look_at_online(const Facts& facts, const ChunkdFacts& node, Problems& found
 
 void look_at_chunkds(const Facts& facts, Problems& found) {
     for (const ChunkdFacts& node : facts.chunkds) {
-        (node.online() ? look_at_online : look_at_absent)(facts, node, found);
+        if (node.online()) look_at_online(facts, node, found);
+        if (!node.responds() && !node.only_sends) look_at_absent(facts, node, found);
         if (!node.decommissioning) continue;
         const std::string name = chunkd_name(node.id);
         if (node.migration->state == "done") {
@@ -555,10 +558,15 @@ std::vector<Problem> diagnose(const Facts& facts) {
     look_at_conversions(facts, found);
     look_at_places(facts, found);
     look_at_clients(facts, found);
+    if (facts.is_stopped)
+        found.push_back(
+            {"CLUSTER_STOPPED", "", "writes are paused", {{"resume", "lumeofs cluster start"}}});
     diagnose_writers(facts.writers, found);
     diagnose_mirror(facts, found);
     diagnose_settings(facts, found);
+    diagnose_access(facts, found);
     diagnose_quotas(facts, found);
+    diagnose_cluster_time(facts, found);
     diagnose_snapshots(facts, found);
     const auto leader = facts.seen.find(metad_name(facts.group.leader));
     for (const auto& [name, seen] : facts.seen) {

@@ -8,6 +8,7 @@
 
 #include "common/admin/api.h"
 #include "common/wire/messages.h"
+#include "metad/admin/health/access_facts.h"
 #include "metad/admin/health/daemon_replies.h"
 #include "metad/jobs/snapshots/snapshot_trouble.h"
 #include "metad/jobs/volumes/volume_facts.h"
@@ -52,6 +53,7 @@ struct ChunkdFacts {
     std::string address, zone;
     wire::NodeState state = wire::NodeState::online;
     bool late = false;        // online by its lease, but it may have died
+    bool missing = false;     // online by its lease, but it has missed a RollCall
     bool only_sends = false;  // its heartbeats arrive, but the leader cannot connect to it
     bool unchecked = false;   // this leader cannot tell yet whether its replicas count
     bool full = false;
@@ -69,6 +71,7 @@ struct ChunkdFacts {
     std::optional<Progress> migration;
 
     bool online() const { return state == wire::NodeState::online; }
+    bool responds() const { return online() && !missing; }
     // As df counts: what other programs have put on the disk is neither used nor free.
     double used_percent() const { return percent(used_bytes, used_bytes + free_bytes); }
 };
@@ -131,6 +134,7 @@ struct Facts {
 
     ConsensusStatus group;
     DiskRoom leader_disk;
+    Nanos clock_lead = 0;  // of cluster time over the leader's wall clock
     bool group_has_room = true;
     uint64_t purged_early = 0;  // files and directories that recently left the trash for space
     bool leaders_fall_silent = false;
@@ -155,6 +159,7 @@ struct Facts {
     std::string why_not_whole = "the chunks are being counted: try again";
 
     bool clients_attach = false;
+    bool is_stopped = false;          // by `lumeofs cluster stop`; set only in group 0
     std::optional<Nanos> fenced_for;  // no client writes
     std::optional<MirrorFacts> mirror;
     std::vector<SnapshotTrouble> snapshots;
@@ -162,6 +167,7 @@ struct Facts {
     WriterFacts writers;
     std::vector<std::string> recovery_directories;  // that contain files
     FullQuotas full_quotas;
+    AccessFacts access;
 
     const ChunkdFacts* chunkd(NodeId id) const {
         for (const ChunkdFacts& one : chunkds) {

@@ -130,7 +130,7 @@ ChunkdFacts chunkd_of(const LeaderParts& at,
     node.full = live.full;
     node.silent = now - std::max({live.last_beat, live.here_since, leader.since});
     node.in_state = node.online() ? now - live.here_since : node.silent;
-    if (leader.expected_back(row.id)) {
+    if (leader.expected_back(row.id) && !leader.is_stopped()) {
         const ServiceSettings& waits = leader.settings;
         node.waited_for = (live.goodbye ? waits.maintenance : waits.node_timeout) - node.silent;
     }
@@ -274,6 +274,7 @@ Facts gather(const LeaderParts& at,
     facts.group = leader.consensus.status();
     facts.group.leader = leader.consensus.leader();
     facts.leader_disk = leader.disk;
+    facts.clock_lead = at.leader.clock_lead();
     facts.metadata_old = record::OutdatedMetadata::exists(leader.records());
     facts.generation = leader.state.cluster().generation;
     facts.adopting = at.old.is_adopting();
@@ -301,6 +302,7 @@ Facts gather(const LeaderParts& at,
     facts.rebalance = rebalance_of(at);
     if (const auto fence = record::WriteFence::load(leader.records()))
         facts.fenced_for = std::max<Nanos>(0, leader.loop.wall_now() - fence->since);
+    facts.is_stopped = leader.settings.group == 0 && leader.is_stopped();
     facts.mirror = mirror_facts(at);
     facts.full_quotas = gather_full_quotas(at.leader);
     facts.clients_attach = at.sessions.recovery().is_running();

@@ -3,6 +3,7 @@
 
 #include "common/base/log.h"
 #include "common/base/words.h"
+#include "metad/admin/health/capacity.h"
 #include "metad/admin/health/gather.h"
 #include "metad/admin/health/volume_trouble.h"
 #include "metad/namespace/records/upkeep.h"
@@ -25,7 +26,7 @@ HealthMonitor::HealthMonitor(JobContext context,
       jobs_(jobs),
       series_(series),
       problems_since_(problems_since),
-      census_(leader_, [this](const ChunkCount& count) { counted(count); }),
+      census_(leader_, context_.parts.shards, [this](const ChunkCount& count) { counted(count); }),
       repair_due_since_(leader_.loop.now()) {
     series_.stop_measuring();  // the step of an earlier leadership
     const std::string name = metad_name(leader_.settings.self);
@@ -38,6 +39,7 @@ void HealthMonitor::tick_survey() {
     survey();
     measure();
     format_.tick(seen_);
+    access_.tick(seen_);
 }
 
 void HealthMonitor::tick_report() {
@@ -45,6 +47,7 @@ void HealthMonitor::tick_report() {
 }
 
 void HealthMonitor::measure() {
+    if (!series_.is_due(leader_.loop.now())) return;
     Series::Reading reading{leader_.loop.now(), leader_.loop.wall_now(), {}};
     for (const auto& [name, one] : leader_.requests->operations())
         reading.requests.add(one.times.ever());
@@ -54,6 +57,7 @@ void HealthMonitor::measure() {
         reading.write_mbps += seen.status.write_mbps;
         reading.servers[name] = seen.status.json;
     }
+    if (last_) reading.usage = capacity_and_usage(last_->facts, leader_.state);
     series_.measure(reading);
 }
 
@@ -81,6 +85,10 @@ void HealthMonitor::report(std::function<void(const Report&)> then) {
         census_.ask(true);
     };
     is_of_cluster() ? jobs_.volumes.survey(count) : count();
+}
+
+void HealthMonitor::report_after_roll_call(const std::function<void(const Report&)>& then) {
+    roll_call_.take([this, then] { report(then); });
 }
 
 void HealthMonitor::hear_metads(Nanos since, const std::function<void()>& then) {
@@ -139,6 +147,7 @@ void HealthMonitor::counted(const ChunkCount& count) {
     if (count.all_short() == 0 && now - leader_.pace.tally({}).moved > kMinute)
         leader_.pace.forget({});
     Report report{gather_with_volumes(count), {}};
+    for (ChunkdFacts& node : report.facts.chunkds) node.missing = roll_call_.is_missing(node.id);
     find_stuck_moves(report.facts);
     report.facts.newer = gather_newer(jobs_.review, leader_.state);
     if (const Review::Unknown unknown = jobs_.review.unknown(); jobs_.review.is_done()) {
@@ -149,6 +158,7 @@ void HealthMonitor::counted(const ChunkCount& count) {
     report.facts.writers.incomplete = jobs_.incomplete.facts();
     jobs_.rollbacks.add_trouble(&report.facts.snapshots);
     jobs_.schedules.add_trouble(&report.facts.snapshots);
+    if (is_of_cluster()) report.facts.access = access_.gather(report.facts);
     report.problems = diagnose(report.facts);
     // Group 0 tells of nodes, and of the metads of every volume.
     std::erase_if(report.problems, [this](const Problem& one) {

@@ -8,11 +8,13 @@
 // single-thread: the metad loop.
 #pragma once
 
+#include "metad/admin/health/access_watch.h"
 #include "metad/admin/health/chunk_census.h"
 #include "metad/admin/health/diagnose.h"
 #include "metad/admin/health/file_finder.h"
-#include "metad/admin/health/series.h"
+#include "metad/admin/health/roll_call.h"
 #include "metad/admin/health/upgrade.h"
+#include "metad/admin/history/series.h"
 #include "metad/jobs/leader_jobs.h"
 
 namespace lumeofs::metad {
@@ -38,6 +40,8 @@ public:
 
     // `then` may come from inside. Like all callbacks of a leader, it is dropped with it.
     void report(std::function<void(const Report&)> then);
+    // The same after a RollCall, for answers that say which servers are online.
+    void report_after_roll_call(const std::function<void(const Report&)>& then);
     // When each metad was heard after `since`, or counts as down: one may have died just now.
     void hear_metads(Nanos since, const std::function<void()>& then);
     const std::optional<Report>& last_report() const { return last_; }
@@ -65,6 +69,8 @@ private:
     Series& series_;
     ProblemAges& problems_since_;
     FormatWatch format_{context_};
+    AccessWatch access_{context_};
+    RollCall roll_call_{context_};
     ChunkCensus census_;
     DamagedFiles damaged_{leader_};
     std::vector<std::function<void(const Report&)>> waiting_;

@@ -48,17 +48,18 @@ Json replicas_json(const Leader& leader, const ChunkRow& row, std::string_view k
 
 Json chunk_json(const LeaderParts& at, const ChunkRow& row, Paths& paths) {
     const std::string_view state = chunk_state(at, row);
-    std::string path = paths.of(row.owner);
+    const Piece user = at.leader.state.user_of(row);
+    std::string path = paths.of(user.ino);
     // Only for damage: a page of chunks could have to read many versions of each.
     if (path.empty() && (state == "lost" || state == "missing")) {
         const auto old = at.leader.state.old_version_with(row);
-        path = version_name(at.leader.state, old.value_or(FileVersion{0, row.owner}), paths);
+        path = version_name(at.leader.state, old.value_or(FileVersion{0, user.ino}), paths);
     }
     Json out = {{"id", row.id.to_string()},
                 {"state", state},
                 {"epoch", row.epoch.to_string()},
-                {"file", {{"inode", row.owner.to_string()}, {"path", Json::unless_empty(path)}}},
-                {"index", row.index},
+                {"file", {{"inode", user.ino.to_string()}, {"path", Json::unless_empty(path)}}},
+                {"index", user.index},
                 {"length_bytes", row.length},
                 {"wanted", row.stripe ? row.stripe->width() : row.wanted},
                 {"replicas", replicas_json(at.leader, row, "node")}};
@@ -218,6 +219,7 @@ void show_file(Office& at, const ApiRequest& request, const ApiDone& done) {
            {"allocated", attr->allocated},
            {"mtime_ns", FileTime(attr->mtime).ns()},
            {"inline", attr->is_inline},
+           {"incomplete", at.jobs.incomplete.is_incomplete(ino)},
            {"open", at.leader.leases.is_open(ino)},
            {"chunks", chunks},
            {"next", next == 0 ? Json() : Json(std::to_string(next))}}});

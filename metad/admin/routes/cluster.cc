@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-// The cluster in one look: status, health, events, clients.
+// The cluster in one look: status, health, clients.
 #include "common/admin/judge_group.h"
 #include "common/admin/process_routes.h"
 #include "common/base/release.h"
 #include "common/base/words.h"
+#include "metad/admin/health/capacity.h"
 #include "metad/admin/health/volume_trouble.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/clients.h"
 #include "metad/admin/routes/legacy_fields.h"
 #include "metad/admin/routes/node_names.h"
 #include "metad/jobs/base/paths.h"
-#include "metad/service/leader/shared_disks.h"
 #include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
@@ -54,33 +54,6 @@ Json health_json(const Report& report, Nanos wall) {
              !facts.fenced_for &&
                  (problems.empty() || report.problems[0].kind->severity != Severity::critical)},
             {"problems", problems}};
-}
-
-Json capacity_json(const Facts& facts) {
-    uint64_t total = 0, free = 0, used = 0;
-    std::vector<uint64_t> sizes, rooms;
-    const auto counts = [](const ChunkdFacts& node) {
-        return node.online() && !node.decommissioning;
-    };
-    SharedDisks shared;
-    for (const ChunkdFacts& node : facts.chunkds) {
-        if (counts(node)) shared.add(node.address, node.disks);
-    }
-    for (const ChunkdFacts& node : facts.chunkds) {
-        if (!counts(node)) continue;
-        const NodeSpace own =
-            shared.share_of(node.address, node.disks, {node.total_bytes, node.free_bytes});
-        sizes.push_back(node.used_bytes + own.free);
-        rooms.push_back(own.free);
-        total += own.total;
-        free += own.free;
-        used += node.used_bytes;
-    }
-    return {{"total_bytes", total},
-            {"free_bytes", free},
-            {"usable_bytes", after_copies(facts, sizes)},
-            {"usable_free_bytes", after_copies(facts, rooms)},
-            {"used_percent", percent(used, used + free)}};
 }
 
 Json tasks_json(const Facts& facts) {
@@ -130,7 +103,9 @@ Json status_json(const Leader& leader, const Report& report) {
     out.set("metads",
             {{"total", facts.group.members.size()},
              {"online", std::ranges::count_if(facts.group.members, answers)}});
-    out.set("chunkds", {{"total", facts.chunkds.size()}, {"online", facts.chunkds_online()}});
+    out.set("chunkds",
+            {{"total", facts.chunkds.size()},
+             {"online", std::ranges::count_if(facts.chunkds, &ChunkdFacts::responds)}});
     out.set("capacity", capacity_json(facts));
     const Sums trash = leader.state.in_trash();
     out.set("trash", {{"files", trash.inodes()}, {"bytes", trash.bytes}});
@@ -184,7 +159,7 @@ void report_without_leader(Here& here,
 void cluster_status(Office& at, const ApiRequest& request, const ApiDone& done) {
     const bool is_brief = request.from.role == Role::client &&
                           (request.from.login.is_set() || !at.leader.settings.exports->empty());
-    at.health.report([&at, done, is_brief](const Report& report) {
+    at.health.report_after_roll_call([&at, done, is_brief](const Report& report) {
         const Json all = status_json(at.leader, report);
         Json brief;
         for (const char* key : {"health", "can_read", "can_write"}) brief.set(key, all[key]);
@@ -199,7 +174,7 @@ void cluster_health(Here& here, const ApiRequest& request, const ApiDone& done) 
             const bool refused = strict && health_of(report.problems) != "healthy";
             done({refused ? 503 : 200, health_json(report, here.loop.wall_now())});
         };
-    if (Office* office = here.office()) return office->health.report(tell);
+    if (Office* office = here.office()) return office->health.report_after_roll_call(tell);
     Facts facts;
     facts.group = here.consensus.status();
     const NodeId leader = std::exchange(facts.group.leader, {});
@@ -238,42 +213,12 @@ void own_status(Here& here, const ApiRequest&, const ApiDone& done) {
                       {"backup", own_backups(here)},
                       {"apart_in_generation", is_apart ? here.state.cluster().generation : Json()},
                       {"config", here.config},
+                      {"exports", export_file_json(here.service, here.consensus.status())},
                       {"settings", own_settings(here)},
                       {"request_p99_ms", as_ms(here.service.requests().lately().quantile(0.99))},
                       {"is_open", here.is_open},
                       {"key_generation", keys ? Json(keys->current().generation) : Json()},
                       {"problem_ages_seconds", ages}})});
-}
-
-// Each metad knows the events of its own leaderships, so all are asked.
-void list_events(Here& here, const ApiRequest& request, const ApiDone& done) {
-    LFS_OR_ANSWER(const uint64_t limit, request.limit());
-    std::multimap<uint64_t, Json, std::greater<>> found;
-    for (const Event& event : here.events) {
-        if (found.size() == limit) break;
-        found.emplace(event.wall / kMillisecond,
-                      Json{{"at", date_text(event.wall)},
-                           {"clock_ms", event.wall / kMillisecond},
-                           {"code", event.code},
-                           {"text", event.text},
-                           {"subject", Json::unless_empty(event.subject)}});
-    }
-    std::vector<std::string> others;
-    for (const auto& member : here.consensus.status().members) {
-        if (member.node != here.self() && !request.arguments["own"].flag())
-            others.push_back(member.address);
-    }
-    const ApiRequest own{"GET", "/events", {{"limit", limit}, {"own", true}}};
-    here.asker.ask_all(others, own, kSecond, [=](const std::vector<ApiAnswer>& answers) mutable {
-        for (const ApiAnswer& answer : answers) {
-            for (const Json& event : answer.json["items"].items())
-                found.emplace(event["clock_ms"].number(), event);
-        }
-        std::vector<Json> items;
-        for (auto at = found.begin(); at != found.end() && items.size() < limit; ++at)
-            items.push_back(at->second);
-        done(api_list(items));
-    });
 }
 
 void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {

@@ -62,6 +62,15 @@ void change_exports(Office& at,
             "this needs cluster format 3; until then, edit \"exports\" in every metad's file",
             "lumeofs upgrade status"));
     }
+    // Otherwise the hosts that the files restrict could lift their own restrictions.
+    const auto& keys = at.leader.settings.keys;
+    if ((!keys || keys->optional) && !at.here.service.update_exports().empty() &&
+        !record::ExportTable::load(at.leader.records()).by_command) {
+        return done(api_error(403,
+                              "forbidden",
+                              "without authentication, commands cannot override the configuration "
+                              "files: edit \"exports\" there"));
+    }
     gather_clients(at, [=, &at](const AllClients& clients) {
         record::ExportTable table{record::ExportTable::load(at.leader.records()).version,
                                   at.here.service.update_exports(),

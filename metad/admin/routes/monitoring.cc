@@ -10,6 +10,23 @@
 namespace lumeofs::metad {
 namespace {
 
+void add_expiry_metrics(const Facts& facts, Metrics& out) {
+    for (const ExpiringKey& key : facts.access.keys) {
+        if (facts.access.now - key.expires > kExpiryWarning) continue;
+        out.gauge("key_expiry_timestamp_seconds",
+                  "Unix time at which a key expires",
+                  key.expires / kSecond,
+                  {{"key", key.name}, {"key_id", key.id}});
+    }
+    for (const auto& [name, seen] : facts.seen) {
+        if (!seen.fresh || seen.status.certificate_expiry == 0) continue;
+        out.gauge("certificate_expiry_timestamp_seconds",
+                  "Unix time at which a server's HTTPS certificate expires",
+                  seen.status.certificate_expiry / kSecond,
+                  {{"server", name}});
+    }
+}
+
 void add_writer_metrics(const WriterFacts& writers, Metrics& out) {
     uint64_t lost = 0;
     for (const WriterFacts::Client& client : writers.crashed) lost += client.count;
@@ -65,6 +82,7 @@ void add_cluster_metrics(const Report& report, Metrics& out) {
     for (const auto& [kind, chunks] : left)
         out.gauge("task_left", "Chunks that a task has yet to copy", chunks, {{"kind", kind}});
     add_writer_metrics(facts.writers, out);
+    add_expiry_metrics(facts, out);
 }
 
 // Of so many quotas; `lumeofs quota list` has all.
@@ -75,7 +93,7 @@ void add_tree_metrics(StateMachine& state, Metrics& out) {
     Paths paths(state, 5 * kQuotasShown);
     for (const RuleRow& rule : state.quotas({}, kQuotasShown)) {
         if (!state.inode(rule.ino)) continue;
-        const Sums used = state.sums_below(rule.ino);
+        const Sums used = state.quota_status(rule.ino, state.last_now_ns()).used;
         const Json labels = {{"path", paths.called(rule.ino)}};
         out.gauge("quota_current_bytes", "Bytes counted against a quota", used.bytes, labels);
         out.gauge("quota_current_inodes", "Inodes counted against a quota", used.inodes(), labels);
@@ -106,7 +124,8 @@ void add_disk_stats(const ChunkdFacts& node, DiskFiguresByPath measured, std::ve
                            {"reads", figures.reads},
                            {"writes", figures.writes},
                            {"p50_ms", figures.p50_ms},
-                           {"p99_ms", figures.p99_ms}};
+                           {"p99_ms", figures.p99_ms},
+                           {"scrubbed_at", figures.scrubbed_at}};
         items->push_back(item);
     }
 }
@@ -145,7 +164,8 @@ void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
         add_cluster_metrics(*office->health.last_report(), out);
     if (office != nullptr) add_tree_metrics(here.state, out);
     if (office != nullptr) add_mirror_metrics(*office, out);
-    done(out.answer());
+    if (office == nullptr || here.group() != 0) return done(out.answer());
+    answer_with_usage_metrics(*office, std::move(out), done);
 }
 
 // The leader's, as it answers all requests; with `own` those of the metad that is asked.
@@ -160,18 +180,6 @@ void stats(Here& here, const ApiRequest& request, const ApiDone& done) {
           stats_json(here.service.requests())
               .merge(
                   {{"id", metad_name(here.self())}, {"ns_stats", std::vector<Json>(1, volume)}})});
-}
-
-void stats_series(Here& here, const ApiRequest& request, const ApiDone& done) {
-    LFS_OR_ANSWER(const uint64_t after, request.after());
-    if (const Json node = request.arguments["node"]; !node.is_null()) {
-        if (!parse_node_name(node.text()))
-            return done(api_error(400, "bad_request", "node must be a name such as datanode-1"));
-        return done(api_list(here.series.of_server(node.text(), after)));
-    }
-    // Followers copy whole points, and always say from when.
-    const bool is_whole = !request.arguments["after"].is_null();
-    done(api_list(is_whole ? here.series.after(after) : here.series.of_cluster(after)));
 }
 
 // A chunkd that does not answer in time is listed as its last heartbeat described it.

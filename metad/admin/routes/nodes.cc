@@ -16,6 +16,7 @@ constexpr Nanos kJustOnline = 600 * kSecond;  // a chunkd that was online since 
 // --- records -------------------------------------------------------------------------------------
 
 std::string_view state_text(const ChunkdFacts& node) {
+    if (node.missing && node.maintenance_until == 0) return "suspect";
     if (node.online() && node.decommissioning) return "decommissioning";
     return node.maintenance_until != 0 ? "maintenance" : wire::EnumNameNodeState(node.state);
 }
@@ -27,6 +28,7 @@ Json common_fields(const Facts& facts,
     const Seen seen = facts.seen.contains(name) ? facts.seen.at(name) : Seen();
     const Json now = seen.fresh ? seen.status.json : Json();
     return {{"host", host_of(address)},
+            {"host_name", seen.status.json["host_name"]},
             {"address", address},
             {"http_address", seen.status.json["http_address"]},
             {"release", seen.status.json["release"]},
@@ -123,7 +125,9 @@ std::optional<ApiAnswer> refusal_to_remove(Office& at,
     const auto refuse = [&](const std::string& text, ChunkId example, const std::string& next) {
         const auto row = at.leader.state.any_chunk(example);
         const std::string file =
-            row ? ", of " + Paths(at.leader.state, 300).called(row->owner) + " among others" : "";
+            row ? ", of " + Paths(at.leader.state, 300).called(at.leader.state.user_of(*row).ino) +
+                      " among others"
+                : "";
         return api_error(409, "would_lose_data", name + " " + text + file, "lumeofs node " + next);
     };
     if (node.online() && !node.decommissioning) {
@@ -216,7 +220,7 @@ void list_nodes(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const std::string state,
                   request.choice(
                       "state", {"online", "suspect", "offline", "maintenance", "decommissioning"}));
-    at.health.report([=, &at](const Report& report) {
+    at.health.report_after_roll_call([=, &at](const Report& report) {
         const Facts& facts = report.facts;
         const size_t metads = facts.group.members.size();
         std::vector<Json> items;

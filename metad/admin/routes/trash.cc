@@ -15,6 +15,7 @@
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/tree_orders.h"
+#include "metad/admin/routes/user_scope.h"
 #include "metad/jobs/base/paths.h"
 
 namespace lumeofs::metad {
@@ -29,9 +30,11 @@ constexpr auto kPauseWithinRemoval = static_cast<uint64_t>(kMinute);
 // The paths that entries had. One whose directory was purged begins with a question mark.
 class OldPaths {
 public:
-    explicit OldPaths(TreeReads& trees) : trees_(trees) {}
+    OldPaths(TreeReads& trees, const UserScope& scope) : trees_(trees), scope_(scope) {}
 
-    std::string of(const TrashRow& entry) { return of(entry.parent) + "/" + entry.name; }
+    std::string of(const TrashRow& entry) {
+        return scope_.shown_root + of(entry.parent) + "/" + entry.name;
+    }
     bool is_at_or_below(const TrashRow& entry, const std::string& path) {
         return path == "/" || (of(entry) + "/").starts_with(path + "/");
     }
@@ -40,16 +43,17 @@ private:
     const std::string& of(InodeId dir) {
         const auto [known, is_new] = paths_.try_emplace(dir);
         std::string& path = known->second;
-        for (InodeId at = dir; is_new && at != kRootInode;) {
+        for (InodeId at = dir; is_new && at != scope_.root;) {
             const auto place =
                 path.size() < kMaxPathBytes ? trees_.last_place_of(at) : std::nullopt;
             path.insert(0, place ? "/" + place->name : "?");
-            at = place ? place->parent : kRootInode;
+            at = place ? place->parent : scope_.root;
         }
         return path;
     }
 
     TreeReads& trees_;
+    const UserScope& scope_;
     std::map<InodeId, std::string> paths_;
 };
 
@@ -58,31 +62,50 @@ struct Step {
     InodeId ino;
     std::optional<TrashRow> entry;
 };
-std::vector<Step> way_to(StateMachine& state, const std::vector<std::string>& names) {
-    std::vector<Step> way{{kRootInode, {}}};
+std::vector<Step> way_to(StateMachine& state,
+                         const UserScope& scope,
+                         const std::vector<std::string>& names) {
+    std::vector<Step> way{{scope.root, {}}};
     for (const std::string& name : names) {
-        const std::optional<InodeId> live = state.resolve(way.back().ino, name);
-        const auto entry = live ? std::nullopt : state.last_trashed(way.back().ino, name);
+        const InodeId dir = way.back().ino;
+        if (!scope.may(state, dir, kMayExecute)) return {};
+        const std::optional<InodeId> live = state.resolve(dir, name);
+        auto entry = live ? std::nullopt : scope.last_trashed(state, dir, name);
+        // A user's file may be in a removed directory of somebody else.
+        if (!live && !entry && &name != &names.back()) entry = state.last_trashed(dir, name);
         if (!live && !entry) return {};
         way.push_back({live ? *live : entry->ino, entry});
     }
     return way;
 }
 
+std::vector<InodeId> inodes_on(const std::vector<Step>& way) {
+    std::vector<InodeId> inodes(way.size());
+    std::ranges::transform(way, inodes.begin(), &Step::ino);
+    return inodes;
+}
+
 void with_way(Office& at,
+              const UserScope& scope,
               const ApiRequest& request,
               const ApiDone& done,
               const std::function<void(const std::vector<std::string>&)>& then) {
     LFS_OR_ANSWER(const auto names, names_in(request, "path"));
-    after_logs(at, names, [=, &at] {
-        if (!way_to(at.leader.state, names).empty()) return then(names);
+    const Task look = [=, &at] {
+        if (!way_to(at.leader.state, scope, names).empty()) return then(names);
+        if (scope.user) {
+            return done(api_error(404,
+                                  "not_found",
+                                  "the trash has no file of yours at " + scope.path(names),
+                                  "lumeofs trash list"));
+        }
         done(api_error(404,
                        "not_found",
                        std::string(inode_of(at.leader.state, request).status().text()) +
-                           "; nor is it in the trash, which is off by default and skips files "
-                           "younger than a minute",
+                           "; nor is it in the trash, which is off by default",
                        "lumeofs trash list"));
-    });
+    };
+    after_logs(at, names, look, scope.root);
 }
 
 void add_entry(wire::RestoreT* op, const TrashRow& entry, const Place& place) {
@@ -108,6 +131,11 @@ struct Work : std::enable_shared_from_this<Work> {
         done({200, {{"done", 0}, {"left_out", left_out}, {"why", Json()}, {"next", next}}});
     }
     bool was_first_restored() const;
+    wire::RestoreT new_restore() const {
+        wire::RestoreT op;
+        if (scope.user) op.user = std::make_unique<wire::CallerT>(*scope.user);
+        return op;
+    }
     void go_on(void (Work::*step)(), Nanos rest = 0) {
         if (at.leader.loop.now() > until) return answer(false);
         at.leader.loop.after(
@@ -122,6 +150,7 @@ struct Work : std::enable_shared_from_this<Work> {
     Office& at;
     const ApiDone done;
     const Nanos until = at.leader.loop.now() + kTimePerRequest;
+    UserScope scope;
     std::string path;
     InodeId top;
     uint64_t cursor = 0;  // the last entry that was looked at
@@ -165,9 +194,19 @@ void Work::restore_way(std::vector<Step> way, const std::optional<Place>& to) {
     top = way.back().ino;
     const auto gone = std::ranges::find_if(way, [](const Step& step) { return bool(step.entry); });
     if (gone == way.end()) return restore_below();
+    const auto is_foreign = [this](const Step& step) {
+        return !scope.owns(at.leader.state, step.ino);
+    };
+    if (std::any_of(gone, way.end(), is_foreign)) {
+        return done(
+            api_error(403,
+                      "forbidden",
+                      path + " was in a removed directory of another user",
+                      fmt::format("lumeofs trash restore {} --to NEW_PATH", shell_word(path))));
+    }
     if (prepares) return answer_prepared(way.back().entry.value_or(*gone->entry), cursor, last);
     const TrashRow entry = *std::exchange(gone->entry, std::nullopt);
-    wire::RestoreT op;
+    wire::RestoreT op = new_restore();
     add_entry(&op, entry, to.value_or(Place{entry.parent, entry.name}));
     carry_out(
         at, std::move(op), [=, this, self = shared_from_this()](const wire::MetaReplyT& reply) {
@@ -186,12 +225,13 @@ void Work::restore_below() {
     std::map<InodeId, bool> below;
     std::set<InodeId> coming;
     std::set<std::pair<InodeId, std::string>> names;
-    wire::RestoreT op;
+    TrashFilter filter(state, scope, {top});
+    wire::RestoreT op = new_restore();
     for (const TrashRow& entry : entries) {
         at_end = entry.entry + (since != 0 ? 0 : kPauseWithinRemoval) < (since != 0 ? since : last);
         if (at_end || op.entries.size() == kMaxTrashPerRequest) break;
         cursor = entry.entry;
-        if (!state.is_below(entry.parent, top, &below)) continue;
+        if (!state.is_below(entry.parent, top, &below) || !filter.shows(entry)) continue;
         const bool has_place = coming.contains(entry.parent) ||
                                state.inode(entry.parent).value_or(wire::AttrT()).nlink != 0;
         if (!has_place || state.resolve(entry.parent, entry.name) ||
@@ -201,7 +241,10 @@ void Work::restore_below() {
         }
         if (prepares) return answer_prepared(entry, entry.entry + 1, entry.entry);
         coming.insert(entry.ino);
-        last = entry.entry;
+        // A stream of temporary files must not join separate deletions into one.
+        const auto born =
+            static_cast<uint64_t>(state.any_inode(entry.ino).value_or(wire::AttrT()).btime_ns);
+        if (last == 0 || entry.entry - born >= kPauseWithinRemoval) last = entry.entry;
         add_entry(&op, entry, {entry.parent, entry.name});
     }
     const size_t asked = op.entries.size();
@@ -220,7 +263,7 @@ void Work::restore_below() {
 void Work::purge() {
     const std::vector<TrashRow> entries = at.leader.state.trash_after(cursor, kPurgedPerCommand);
     if (entries.empty()) return answer(true);
-    OldPaths paths(at.leader.state);
+    OldPaths paths(at.leader.state, scope);
     wire::PurgeT op;
     for (const TrashRow& entry : entries) {
         if (paths.is_at_or_below(entry, path)) op.entries.push_back(entry.entry);
@@ -237,40 +280,56 @@ void Work::purge() {
 }
 
 // The place that `to` names.
-Result<std::optional<Place>> new_place(StateMachine& state, const ApiRequest& request) {
+Result<std::optional<Place>> new_place(StateMachine& state,
+                                       const UserScope& scope,
+                                       const ApiRequest& request) {
     if (request.arguments["to"].is_null()) return std::optional<Place>();
     LFS_ASSIGN(auto names, names_in(request, "to"));
     if (names.empty()) return Status(Errc::inval, "to must name something below the root");
     const std::string name = names.back();
     names.pop_back();
-    LFS_ASSIGN(const InodeId dir, inode_of(state, {"GET", "", {{"path", path_text(names)}}}));
+    LFS_ASSIGN(const InodeId dir,
+               scope.user ? scope.find(state, names)
+                          : inode_of(state, {"GET", "", {{"path", path_text(names)}}}));
     return std::optional(Place{dir, name});
 }
 
 }  // namespace
 
+void list_trash(Office& at, const ApiRequest& request, const ApiDone& done) {
+    list_trash_in(at, {}, request, done);
+}
+
+void restore_trash(Office& at, const ApiRequest& request, const ApiDone& done) {
+    restore_trash_in(at, {}, request, done);
+}
+
 // The newest first.
-void list_trash(Office& at, const ApiRequest& given, const ApiDone& done) {
+void list_trash_in(Office& at,
+                   const UserScope& scope,
+                   const ApiRequest& given,
+                   const ApiDone& done) {
     LFS_OR_ANSWER(const uint64_t limit, given.limit());
     LFS_OR_ANSWER(const uint64_t after, given.after());
     ApiRequest request = given;
     if (request.arguments["path"].is_null()) request.arguments.set("path", "/");
-    with_way(at, request, done, [=, &at](const std::vector<std::string>& names) {
+    with_way(at, scope, request, done, [=, &at](const std::vector<std::string>& names) {
         StateMachine& state = at.leader.state;
         const auto entries = state.trash_before(after != 0 ? after : kNewest, kEntriesLookedAt / 2);
-        const std::string path = path_text(names);
-        OldPaths paths(state);
+        const std::string path = scope.path(names);
+        OldPaths paths(state, scope);
+        TrashFilter filter(state, scope, inodes_on(way_to(state, scope, names)));
         std::vector<Json> items;
         uint64_t next = 0;
         for (auto entry = entries.begin(); entry != entries.end() && items.size() < limit;
              ++entry) {
             next = entry->entry;
-            if (!paths.is_at_or_below(*entry, path)) continue;
+            if (!filter.shows(*entry) || !paths.is_at_or_below(*entry, path)) continue;
             const wire::AttrT attr = state.any_inode(entry->ino).value_or(wire::AttrT());
             items.push_back({{"inode", entry->ino.value},
                              {"path", paths.of(*entry) + (S_ISDIR(attr.mode) ? "/" : "")},
                              {"size", attr.size},
-                             {"uid", attr.uid},
+                             {"uid", scope.user ? Json() : Json(attr.uid)},
                              {"removed_at", date_text(static_cast<Nanos>(entry->entry))},
                              {"until_at", date_text(entry->until)}});
         }
@@ -278,8 +337,12 @@ void list_trash(Office& at, const ApiRequest& given, const ApiDone& done) {
     });
 }
 
-void restore_trash(Office& at, const ApiRequest& given, const ApiDone& done) {
+void restore_trash_in(Office& at,
+                      const UserScope& scope,
+                      const ApiRequest& given,
+                      const ApiDone& done) {
     const auto work = std::make_shared<Work>(at, done);
+    work->scope = scope;
     work->cursor = kNewest;
     if (Status read = work->read_cursor(given); !read.is_ok()) return done(api_error(read));
     if (const Json since = given.arguments["since"]; !since.is_null()) {
@@ -295,15 +358,15 @@ void restore_trash(Office& at, const ApiRequest& given, const ApiDone& done) {
     ApiRequest request = given;
     if (work->cursor != kNewest && !given.arguments["to"].is_null())
         request.arguments.set("path", given.arguments["to"]).set("to", Json());
-    with_way(at, request, done, [=, &at](const std::vector<std::string>& names) {
+    with_way(at, scope, request, done, [=, &at](const std::vector<std::string>& names) {
         StateMachine& state = at.leader.state;
-        LFS_OR_ANSWER(const std::optional<Place> to, new_place(state, request));
-        std::vector<Step> way = way_to(state, names);
-        work->path = path_text(names);
+        LFS_OR_ANSWER(const std::optional<Place> to, new_place(state, scope, request));
+        std::vector<Step> way = way_to(state, scope, names);
+        work->path = scope.path(names);
         // Its name is in use again, or a rename has replaced it.
         const auto older = names.empty() || way.back().entry
                                ? std::nullopt
-                               : state.last_trashed(way[way.size() - 2].ino, names.back());
+                               : scope.last_trashed(state, way[way.size() - 2].ino, names.back());
         if (older && to) way.back() = {older->ino, older};
         const bool is_file = !S_ISDIR(state.any_inode(way.back().ino).value_or(wire::AttrT()).mode);
         const ApiAnswer in_use = api_error(
@@ -326,7 +389,7 @@ void purge_trash(Office& at, const ApiRequest& request, const ApiDone& done) {
         work->path = path_text(names);
         work->purge();
     };
-    if (work->cursor == 0) return with_way(at, request, done, purge);
+    if (work->cursor == 0) return with_way(at, {}, request, done, purge);
     LFS_OR_ANSWER(const auto names, names_in(request, "path"));
     purge(names);
 }

@@ -1,14 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 // POST /login/user: a mount asks for one of its users, who has no key. The mount names the user as
 // it does for a file operation, and the request is held to its session's export in the same way.
+#include "common/base/log.h"
+#include "common/base/text.h"
 #include "metad/admin/health/quota_states.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/tree_orders.h"
 #include "metad/admin/routes/user_scope.h"
+#include "metad/jobs/base/paths.h"
 #include "metad/service/sessions/export_guard.h"
 
 namespace lumeofs::metad {
 namespace {
+
+SessionId session_in(const ApiRequest& request) {
+    return SessionId{request.arguments["session"].number()};
+}
 
 Result<wire::CallerT> user_in(const ApiRequest& request) {
     LFS_ASSIGN(const uint64_t uid, request.number("uid", UINT32_MAX, 0, UINT32_MAX));
@@ -26,8 +33,7 @@ Result<UserScope> scope_of(Leader& leader,
                            const ApiRequest& request,
                            const wire::CallerT& user,
                            bool changes) {
-    const LiveSession* session =
-        leader.sessions.active(SessionId{request.arguments["session"].number()});
+    const LiveSession* session = leader.sessions.active(session_in(request));
     if (!session || !session->attached || !session->peer ||
         session->peer->address() != request.address ||
         session->credential != request.from.login.credential)
@@ -78,14 +84,18 @@ Result<std::vector<Json>> directory_quotas(Leader& leader,
     return items;
 }
 
-// Under the IDs of the user's host. A group is shown only if it has a quota.
+// Under the IDs of the user's host. A group is shown only if it has a quota, and so is the user
+// where the usage would count files outside the export.
 std::vector<Json> owner_quotas(Leader& leader,
+                               SessionId session,
                                const wire::CallerT& in_cluster,
                                const wire::CallerT& on_host) {
     std::vector<Json> items;
     if (leader.state.accounting() == Accounting::off) return items;
     const InodeId own = Owner{Owner::Kind::user, in_cluster.uid}.account();
-    items.push_back(owner_quota_json(leader, own).set("id", on_host.uid));
+    if (leader.state.rule(own).has_quota() ||
+        ExportGuard(leader, session).check_inside(kRootInode).is_ok())
+        items.push_back(owner_quota_json(leader, own).set("id", on_host.uid));
     std::map<uint32_t, uint32_t> groups{{in_cluster.gid, on_host.gid}};
     for (size_t i = 0; i < on_host.groups.size(); ++i)
         groups.emplace(in_cluster.groups[i], on_host.groups[i]);
@@ -95,6 +105,33 @@ std::vector<Json> owner_quotas(Leader& leader,
             items.push_back(owner_quota_json(leader, account).set("id", shown));
     }
     return items;
+}
+
+// Not in the audit table: it is bounded, so a user could push the administrators' commands out.
+ApiDone with_restore_log(Office& at,
+                         const UserScope& scope,
+                         const ApiRequest& outer,
+                         const ApiDone& done) {
+    const Json given = outer.arguments["arguments"];
+    const auto word = [](const std::string& path) { return shell_word(excerpt(path, 200)); };
+    const std::string what =
+        fmt::format("uid {} with {} from {}: {}{} below {}",
+                    scope.user ? scope.user->uid : 0,
+                    outer.caller,
+                    outer.address,
+                    word(given["path"].text()),
+                    given["to"].is_null() ? "" : " to " + word(given["to"].text()),
+                    word(Paths(at.leader.state).called(scope.root)));
+    return [what, done](const ApiAnswer& answer) {
+        // A failed request may have restored a part.
+        if (const uint64_t count = answer.json["done"].number(); count > 0 || !answer.is_ok()) {
+            LFS_LOG(info,
+                    "USER_RESTORE: {}: {}",
+                    what,
+                    answer.is_ok() ? fmt::format("{} restored", count) : answer.error_code());
+        }
+        done(answer);
+    };
 }
 
 }  // namespace
@@ -107,7 +144,7 @@ void answer_user(Office& at, const ApiRequest& outer, const ApiDone& done) {
     const ApiRequest request{restores ? "POST" : "GET", "", outer.arguments["arguments"]};
     if (route == "GET /trash") return list_trash_in(at, scope, request, done);
     if (restores && at.leader.format().has(Feature::user_restore))
-        return restore_trash_in(at, scope, request, done);
+        return restore_trash_in(at, scope, request, with_restore_log(at, scope, outer, done));
     if (restores) {
         return done(api_error(409,
                               "conflict",
@@ -119,8 +156,9 @@ void answer_user(Office& at, const ApiRequest& outer, const ApiDone& done) {
     LFS_OR_ANSWER(const auto names, names_in(request, "path"));
     LFS_OR_ANSWER(const auto items, directory_quotas(at.leader, scope, names));
     done({200,
-          api_list(items).json.set("owners",
-                                   owner_quotas(at.leader, scope.user.value_or(user), user))});
+          api_list(items).json.set(
+              "owners",
+              owner_quotas(at.leader, session_in(outer), scope.user.value_or(user), user))});
 }
 
 }  // namespace lumeofs::metad

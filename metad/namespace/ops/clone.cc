@@ -31,8 +31,6 @@ uint64_t shared_length(const wire::CloneT& op, const InodeRow& from, const Inode
 }
 
 Errc check(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, const InodeRow& to) {
-    if (!may(ctx.caller, from, kMayRead) || !may(ctx.caller, to, kMayWrite)) return Errc::acces;
-    if (to.has(InodeFlags::kProtected)) return Errc::perm;
     if (op.to_offset >= kFileSizeLimit) return Errc::fbig;
     const uint64_t length = shared_length(op, from, to);
     if (length > kFileSizeLimit - op.to_offset) return Errc::fbig;
@@ -40,7 +38,7 @@ Errc check(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, const I
     // A chunk has one policy.
     if (policy_of(ctx.t, from.ino).text() != policy_of(ctx.t, to.ino).text())
         return Errc::opnotsupp;
-    if (Errc e = check_growth(ctx, to, op.to_offset + length); e != Errc::ok) return e;
+    if (Errc e = check_growth(ctx, to, op.to_offset + length, from); e != Errc::ok) return e;
     // Inline bytes that stay would have to move out.
     if (to.is_inline && op.to_offset != 0 && !ctx.t.inline_data.load(to.ino).empty())
         return Errc::opnotsupp;
@@ -99,6 +97,35 @@ uint64_t share(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, Ino
     return std::min(length, count * kChunkSize);
 }
 
+Reply save_clone_target(OpContext& ctx, const wire::CloneT& op, InodeRow& to) {
+    drop_capability(ctx, to);
+    if (op.clear_suid) to.mode = without_set_id(to.mode, in_group(ctx.caller, to.gid));
+    to.mtime = FileTime::of(ctx.now_ns);
+    count_data_change(ctx.t, to);
+    touch(to, ctx.now_ns);
+    ctx.t.inodes.update(to);
+    return reply_attr(to);
+}
+
+Reply clone_over(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, InodeRow& to) {
+    const bool resumes = op.from_offset != 0;
+    if (from.ino == to.ino || op.from_offset % kChunkSize != 0 ||
+        (resumes && op.from_offset >= from.size))
+        return reply_error(Errc::inval);
+    // Another client's write or truncation has cleared the mark, or another replacement has begun.
+    // A resumed command carries the truncate generation of its last reply in `to_offset`.
+    if (resumes && (!to.has(InodeFlags::kDataPending) || op.to_offset != to.truncate_generation))
+        return reply_error(Errc::stale);
+    if (Errc e = check_growth(ctx, to, from.size, from); e != Errc::ok) return reply_error(e);
+    if (Errc e = ctx.t.growers.load(to.ino) ? can_cut_tail(ctx.t, to) : Errc::ok; e != Errc::ok)
+        return reply_error(e);
+    const std::optional<uint64_t> next = replace_contents(ctx, op, from, to);
+    Reply reply = save_clone_target(ctx, op, to);
+    reply.more = next.has_value();
+    reply.changes = next.value_or(0);
+    return reply;
+}
+
 }  // namespace
 
 static Reply clone(OpContext& ctx, const wire::CloneT& op) {
@@ -109,6 +136,11 @@ static Reply clone(OpContext& ctx, const wire::CloneT& op) {
     if (Errc e = load_regular({ctx.t, op.snapshot}, InodeId{op.from}, &from); e != Errc::ok)
         return reply_error(e);
     if (Errc e = load_regular(ctx.t, InodeId{op.to}, &to); e != Errc::ok) return reply_error(e);
+    if (!may(ctx.caller, from, kMayRead) || !may(ctx.caller, to, kMayWrite))
+        return reply_error(Errc::acces);
+    if (to.has(InodeFlags::kProtected)) return reply_error(Errc::perm);
+    if (op.replaces && ctx.t.format().has(Feature::content_replacement))
+        return clone_over(ctx, op, from, to);
     if (Errc e = check(ctx, op, from, to); e != Errc::ok) return reply_error(e);
 
     if (ctx.t.growers.load(to.ino)) cut_tail(ctx, to);
@@ -116,13 +148,7 @@ static Reply clone(OpContext& ctx, const wire::CloneT& op) {
     to.is_inline = false;
     const uint64_t done = share(ctx, op, from, to);
     set_size(ctx.t, to, std::max(to.size, op.to_offset + done));
-    drop_capability(ctx, to);
-    if (op.clear_suid) to.mode = without_set_id(to.mode, in_group(ctx.caller, to.gid));
-    to.mtime = FileTime::of(ctx.now_ns);
-    count_data_change(ctx.t, to);
-    touch(to, ctx.now_ns);
-    ctx.t.inodes.update(to);
-    Reply reply = reply_attr(to);
+    Reply reply = save_clone_target(ctx, op, to);
     reply.changes = done;
     return reply;
 }

@@ -3,9 +3,16 @@
 #include <sys/stat.h>
 
 #include "metad/namespace/ops/op.h"
+#include "metad/namespace/records/export_table.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
+
+static void add_tables_of_format(Tables& t) {
+    if (t.late.exist() || !t.format().has(Feature::chunk_users)) return;
+    t.late.create();
+    t.chunk_users.index_after({});
+}
 
 Reply bootstrap(OpContext& ctx, const wire::ApplyBootstrapT& op) {
     State& state = ctx.t.state;
@@ -42,6 +49,7 @@ Reply bootstrap(OpContext& ctx, const wire::ApplyBootstrapT& op) {
             ctx.t.directives.save({wire::DirectiveKind::group, {}, "", ctx.now_ns, 0, op.group});
         if (op.format != 0) {
             ctx.t.directives.save({wire::DirectiveKind::format, {}, "", ctx.now_ns, 0, op.format});
+            add_tables_of_format(ctx.t);
             state.nodes_version = ctx.index;
         }
     }
@@ -114,7 +122,16 @@ Reply change_node(OpContext& ctx, const wire::ApplyNodeT& op) {
 // its row any more: it cannot register.
 Reply direct(OpContext& ctx, const wire::ApplyDirectiveT& op) {
     using Kind = wire::DirectiveKind;
-    if (op.word.size() > DirectiveRow::kWordBytesMax) return reply_error(Errc::toobig);
+    const size_t word_max =
+        op.kind == Kind::exports ? record::ExportTable::kBytesMax : DirectiveRow::kWordBytesMax;
+    if (op.word.size() > word_max) return reply_error(Errc::toobig);
+    if (op.kind == Kind::exports) {
+        if (op.withdraw) return reply_error(Errc::inval);
+        if (op.amount != ctx.t.directives.amount(op.kind) + 1) return reply_error(Errc::conflict);
+        for (const DirectiveRow& old : ctx.t.directives.all()) {
+            if (old.kind == op.kind) ctx.t.directives.remove(old.kind, old.node, old.word);
+        }
+    }
     const NodeId node{op.node};
     if (op.kind == Kind::format &&
         (op.withdraw || node || !op.word.empty() || op.amount < ctx.t.format().number)) {
@@ -137,6 +154,7 @@ Reply direct(OpContext& ctx, const wire::ApplyDirectiveT& op) {
         if (op.kind == Kind::format && op.amount > first_format_with(Feature::chunk_families))
             since = ctx.t.directives.families_since().value_or(since);
         ctx.t.directives.save({op.kind, node, op.word, since, op.until_ns, op.amount});
+        if (op.kind == Kind::format) add_tables_of_format(ctx.t);
     }
     ctx.t.state.nodes_version = ctx.index;
     return Reply();

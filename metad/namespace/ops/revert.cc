@@ -118,7 +118,7 @@ uint64_t InodeRevert::revert_data(uint64_t offset) {
     }
     drop_range(ctx_, to_, index, kLastChunkIndex);
     set_size(t_, to_, from_.size);
-    to_.flags &= ~InodeFlags::kReservesTail;
+    to_.end_reservation();
     return kDataReverted;
 }
 
@@ -187,6 +187,21 @@ Reply revert_inode(OpContext& ctx, const wire::CloneT& op) {
     reply.more = !is_complete;
     reply.changes = offset;
     return reply;
+}
+
+std::optional<uint64_t> replace_contents(OpContext& ctx,
+                                         const wire::CloneT& op,
+                                         const InodeRow& from,
+                                         InodeRow& to) {
+    uint64_t offset = op.from_offset;
+    if (ctx.t.growers.load(to.ino)) {
+        cut_tail(ctx, to);
+    } else {
+        offset = InodeRevert(ctx, op.snapshot, from, to).revert_data(offset);
+        to.flags = (to.flags & ~InodeFlags::kMayLackData) | (from.flags & InodeFlags::kMayLackData);
+        if (offset < kDataReverted) to.flags |= InodeFlags::kDataPending;
+    }
+    return offset < kDataReverted ? std::optional(offset) : std::nullopt;
 }
 
 }  // namespace lumeofs::metad

@@ -4,10 +4,13 @@
 //
 //   I23  An inode without a name is open (an orphan), or in the trash, or both. It is freed by
 //        whichever ends last. Only the trash has it: InodeFlags::kTrashed.
+#include <sys/stat.h>
+
 #include "common/base/planted_bug.h"
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
+#include "metad/namespace/permission.h"
 #include "metad/namespace/quotas.h"
 #include "metad/namespace/replies.h"
 
@@ -26,9 +29,7 @@ Errc restore_entry(OpContext& ctx, const wire::RestoredT& op, InodeRow* row) {
     if (Errc e = check_new_name(op.name, Errc::exist); e != Errc::ok) return e;
     if (ctx.t.dentries.load(dir.ino, op.name)) return Errc::exist;
     if ((found->is_dir() ? dir.nlink : found->nlink) >= kMaxLinks) return Errc::mlink;
-    const Sums more = found->nlink == 0 ? TreeTable::own(*found) : Sums();
-    if (Errc e = check_quota(ctx, dir.ino, more); e != Errc::ok) return e;
-    if (Errc e = check_owners(ctx, *found, more); e != Errc::ok) return e;
+    if (found->nlink == 0 && check_first_name(ctx, *found, dir.ino) != Errc::ok) return Errc::dquot;
     if (found->nlink != 0 && check_link(ctx, *found, dir.ino) == Errc::dquot) return Errc::dquot;
 
     if (!planted_bug("ns.restored_is_purged")) ctx.t.trash.remove(entry->entry);
@@ -42,13 +43,33 @@ Errc restore_entry(OpContext& ctx, const wire::RestoredT& op, InodeRow* row) {
     return Errc::ok;
 }
 
+// A user gains nothing that a rename of an own file would not give. The owner of a directory counts
+// as its writer, so that a read-only tree comes back whole.
+Errc check_restoring_user(Tables& t, const wire::CallerT& user, const wire::RestoredT& op) {
+    const Moment with_trash(t, wire::kTrashedView);
+    const std::optional<TrashRow> entry = t.trash.load(op.entry);
+    const std::optional<InodeRow> file = entry ? with_trash.inode(entry->ino) : std::nullopt;
+    if (!file || file->uid != user.uid) return Errc::noent;
+    for (const InodeId ino : {entry->parent, InodeId{op.parent}}) {
+        const std::optional<InodeRow> dir = with_trash.inode(ino);
+        if (!dir) return Errc::noent;
+        if (!owns(user, *dir) && !may(user, *dir, kMayWrite | kMayExecute)) return Errc::acces;
+    }
+    const bool grants_rights =
+        file->has(InodeFlags::kCapability) ||
+        (file->is_regular() && (file->mode & S_ISGID) != 0 && !in_group(user, file->gid));
+    return grants_rights || file->has(InodeFlags::kProtected) ? Errc::perm : Errc::ok;
+}
+
 Reply restore(OpContext& ctx, const wire::RestoreT& op) {
     if (ctx.caller.uid != 0) return reply_error(Errc::perm);
     Errc refusal = Errc::inval;
     uint64_t restored = 0;
     InodeRow last;
     for (const auto& one : op.entries) {
-        const Errc e = restore_entry(ctx, *one, &last);
+        const bool is_for_user = op.user && ctx.t.format().has(Feature::user_restore);
+        Errc e = is_for_user ? check_restoring_user(ctx.t, *op.user, *one) : Errc::ok;
+        if (e == Errc::ok) e = restore_entry(ctx, *one, &last);
         if (e == Errc::ok) ++restored;
         // The first: what was in a directory that is refused finds no place.
         if (e != Errc::ok && refusal == Errc::inval) refusal = e;

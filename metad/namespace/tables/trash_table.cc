@@ -26,8 +26,9 @@ std::optional<TrashRow> first_entry(std::vector<TrashRow> rows) {
 
 }  // namespace
 
-TrashTable::TrashTable(Db& db)
-    : insert_(db, "INSERT INTO trash VALUES(?1,?2,?3,?4,?5,?6,?7)"),
+TrashTable::TrashTable(Db& db, LateTables& late)
+    : late_(late),
+      insert_(db, "INSERT INTO trash VALUES(?1,?2,?3,?4,?5,?6,?7)"),
       delete_(db, "DELETE FROM trash WHERE entry=?1"),
       up_(db, "SELECT * FROM trash WHERE entry>?1 AND entry<?2 ORDER BY entry LIMIT ?3"),
       down_(db, "SELECT * FROM trash WHERE entry<?1 ORDER BY entry DESC LIMIT ?2"),
@@ -38,12 +39,16 @@ TrashTable::TrashTable(Db& db)
       last_due_in_(db,
                    "SELECT max(until) FROM (SELECT until FROM trash INDEXED BY trash_name"
                    " WHERE parent=?1 ORDER BY name LIMIT 64)"),
+      owned_(db,
+             "SELECT t.* FROM (SELECT * FROM trash WHERE parent=?1 AND name=?2"
+             " ORDER BY entry DESC LIMIT 1000) t CROSS JOIN inode i ON i.ino=t.ino"
+             " WHERE i.uid=?3 ORDER BY t.entry DESC LIMIT 1"),
       named_(db, "SELECT * FROM trash WHERE parent=?1 AND name=?2 ORDER BY entry DESC LIMIT 1"),
       due_(db, "SELECT * FROM trash ORDER BY until, entry LIMIT 1") {
     maybe_any_ = next_due().has_value();
 }
 
-void TrashTable::insert(TrashRow row) {
+void TrashTable::insert(TrashRow row, bool is_young) {
     // Entries from far ahead are of a clock that was wrong.
     if (const auto last = first_entry(newest_first(row.entry + kSecond, 1)))
         row.entry = std::max(row.entry, last->entry + 1);
@@ -55,10 +60,24 @@ void TrashTable::insert(TrashRow row) {
                 row.name,
                 row.mtime_before.bits(),
                 row.mtime_after.bits());
+    if (is_young) late_.change("INSERT INTO young_trash VALUES(?1)", row.entry);
     maybe_any_ = true;
 }
 
-void TrashTable::remove(uint64_t entry) { delete_.run(entry); }
+void TrashTable::remove(uint64_t entry) {
+    delete_.run(entry);
+    late_.change("DELETE FROM young_trash WHERE entry=?1", entry);
+}
+
+std::vector<TrashRow> TrashTable::oldest_young(uint64_t before, uint32_t limit) {
+    std::vector<TrashRow> found;
+    const auto add = [&](const Statement::Cursor& row) {
+        if (std::optional<TrashRow> entry = load(row.u64(0))) found.push_back(std::move(*entry));
+    };
+    late_.select(
+        "SELECT entry FROM young_trash WHERE entry<?1 ORDER BY entry LIMIT ?2", add, before, limit);
+    return found;
+}
 
 std::optional<TrashRow> TrashTable::load(uint64_t entry) {
     if (entry == 0 || entry >= kEnd) return std::nullopt;
@@ -75,6 +94,12 @@ Nanos TrashTable::names_kept_until(InodeId dir) {
 
 std::optional<TrashRow> TrashTable::last_named(InodeId parent, std::string_view name) {
     return first_entry(read_entries(named_.start(parent, name)));
+}
+
+std::optional<TrashRow> TrashTable::last_owned(uint32_t uid,
+                                               InodeId parent,
+                                               std::string_view name) {
+    return first_entry(read_entries(owned_.start(parent, name, uid)));
 }
 
 std::optional<TrashRow> TrashTable::next_due() {

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "metad/namespace/sqlite/db.h"
+#include "metad/namespace/tables/late_tables.h"
 #include "metad/namespace/tables/rows.h"
 
 namespace lumeofs::metad {
@@ -22,22 +22,26 @@ public:
         "CREATE INDEX trash_ino ON trash(ino);"
         "CREATE INDEX trash_name ON trash(parent, name)";
     static constexpr uint64_t kEnd = INT64_MAX;
-    explicit TrashTable(Db& db);
+    TrashTable(Db& db, LateTables& late);
 
-    void insert(TrashRow row);  // under the first free number from row.entry on
+    void insert(TrashRow row, bool is_young);  // under the first free number from row.entry on
     void remove(uint64_t entry);
     std::optional<TrashRow> load(uint64_t entry);
 
     bool keeps(InodeId ino);
     Nanos names_kept_until(InodeId dir);  // by a sample of those that were in it; 0: none
     std::optional<TrashRow> last_named(InodeId parent, std::string_view name);
+    // The newest that `uid` owns among the last 1,000 of that name.
+    std::optional<TrashRow> last_owned(uint32_t uid, InodeId parent, std::string_view name);
     std::optional<TrashRow> next_due();
     // Entries in (after, before).
     std::vector<TrashRow> oldest_first(uint64_t after, uint64_t before, uint32_t limit);
+    std::vector<TrashRow> oldest_young(uint64_t before, uint32_t limit);
     std::vector<TrashRow> newest_first(uint64_t before, uint32_t limit);
     std::vector<TrashRow> of_inode(InodeId ino, uint64_t after, uint64_t before);
 
 private:
+    LateTables& late_;
     Statement insert_;
     Statement delete_;
     Statement up_;
@@ -45,6 +49,7 @@ private:
     Statement any_of_inode_;
     Statement of_inode_;
     Statement last_due_in_;
+    Statement owned_;
     Statement named_;
     Statement due_;
     bool maybe_any_ = true;  // false: there is none

@@ -4,10 +4,11 @@
 #pragma once
 
 #include <algorithm>
+#include <optional>
 #include <string>
 
 #include "common/base/text.h"
-#include "common/wire/messages.h"
+#include "common/wire/activity.h"
 #include "metad/service/leader/reported_rate.h"
 
 namespace lumeofs::metad {
@@ -20,6 +21,8 @@ struct ClientTraffic {
 
     bool has_reported = false;  // to this leader
     std::string release;        // empty: 3cbf8ef or older, which sends no counters either
+    std::string kernel;         // escaped; empty: not a mount, or 0.2.0 or older
+    bool restarts = false;      // after a crash
     Counter read, written, operations;
     uint64_t open_files = 0;  // by programs
     uint64_t unwritten_bytes = 0;
@@ -27,6 +30,8 @@ struct ClientTraffic {
     std::string stalled_on;      // escaped
     uint64_t lost_in_crash = 0;  // files and directories
     Nanos loss_reported_at = 0;  // first, to this leader
+    Nanos activity_wanted_until = 0;
+    std::optional<wire::ActivityT> activity;  // of the last renewal, while it is wanted
 
     void note(const wire::RenewT& renewal, Nanos now) {
         constexpr size_t kReleaseMax = 64;
@@ -47,7 +52,12 @@ struct ClientTraffic {
         if (lost != lost_in_crash) loss_reported_at = now;
         lost_in_crash = lost;
         release = renewal.release.substr(0, kReleaseMax);
+        kernel = excerpt(renewal.kernel, kReleaseMax);
+        restarts = renewal.restarts;
         has_reported = true;
+        activity.reset();
+        if (renewal.activity && now < activity_wanted_until && is_bounded(*renewal.activity))
+            activity = *renewal.activity;
     }
 };
 

@@ -100,11 +100,19 @@ bool has_same_clients(const ExportRule& one, const ExportRule& other) {
 
 void put_rule(ExportRules& rules, const ExportRule& rule) {
     const auto is_replaced = [&rule](const ExportRule& one) { return has_same_clients(one, rule); };
-    const auto place = std::ranges::find_if(rules,
-                                            [&](const ExportRule& one) {
-                                                return is_replaced(one) || shadows_rule(one, rule);
-                                            }) -
-                       rules.begin();
+    auto place = std::ranges::find_if(rules,
+                                      [&](const ExportRule& one) {
+                                          return is_replaced(one) || shadows_rule(one, rule);
+                                      }) -
+                 rules.begin();
+    // A wider network that is limited to one volume would still match first in that volume.
+    for (auto at = place; at-- > 0;) {
+        const ExportRule& earlier = rules.begin()[at];
+        if (shadows_rule(rule, earlier)) break;
+        if (covers_network(rule, earlier) && opens_volume(earlier, volume_opened_by(rule))) break;
+        if (covers_network(earlier, rule) && opens_volume(rule, volume_opened_by(earlier)))
+            place = at;
+    }
     std::erase_if(rules, is_replaced);
     rules.insert(rules.begin() + place, rule);
 }
@@ -119,8 +127,16 @@ ExportRules rules_in_force(const record::ExportTable& table, NodeId self, const 
 record::ExportTable follow_files(record::ExportTable table, const std::vector<ExportFile>& files) {
     if (table.by_command) return table;
     bool is_one_emptied = false;
+    // The file of a replaced host may be an old copy, and is no edit. If all disks are new, the
+    // table is the old copy: it comes from a backup.
+    const auto has_same_disk = [before = table.files](const ExportFile& file) {
+        const auto known = std::ranges::find(before, file.metad, &KnownExportFile::metad);
+        return known != before.end() && known->disk == file.disk;
+    };
+    const bool is_restored = std::ranges::none_of(files, has_same_disk);
     for (const ExportFile& file : files) {
-        table.rules = rules_in_force(table, file.metad, file.rules);
+        if (is_restored || has_same_disk(file))
+            table.rules = rules_in_force(table, file.metad, file.rules);
         const KnownExportFile now{file.metad, file.disk, digest_of(file.rules)};
         const auto known = std::ranges::find(table.files, file.metad, &KnownExportFile::metad);
         if (known == table.files.end()) {

@@ -111,6 +111,9 @@ public:
     const Records& records() const;
     bool is_removed(NodeId id) const;
     bool is_decommissioning(NodeId id) const;
+    bool is_stopped() const;  // by `lumeofs cluster stop`
+    // While stopped, Errc::unavailable unless the session still has the write lease. Clients retry.
+    Status check_not_stopped(SessionId session, InodeId ino) const;
     bool is_in_maintenance(NodeId id) const;  // by an order that has not ended
     // In maintenance, or being decommissioned.
     bool is_drained(NodeId id) const;
@@ -128,8 +131,9 @@ public:
     const std::vector<NodeRow>& node_rows() const;
     // Whether it has changed since then, as far as this leader can tell.
     bool changed_since(NodeId id, uint64_t nodes_version) const;
-    // Cluster time: what the replicated state was stamped with, or our wall clock if that is ahead.
+    // Cluster time: our wall clock, or a later time that slews towards it (cluster_time.h).
     int64_t cluster_time();
+    Nanos clock_lead() { return std::max<Nanos>(cluster_time() - loop.wall_now(), 0); }
     // No later time is believed of a client.
     Nanos latest_time();
 
@@ -143,7 +147,9 @@ private:
     void send_recall(const PendingRecall& recall);
     void take(InodeId ino, std::function<void()> done);
 
-    int64_t last_time_ = 0;
+    struct {
+        Nanos cluster = 0, local = 0;
+    } last_time_;
     uint64_t last_order_ = 0;
     mutable std::vector<NodeRow> node_rows_;
     mutable Records records_;

@@ -24,9 +24,26 @@ void merge_shown(const wire::AttrT& shown, wire::AttrT* attr) {
 }
 
 void LeaseTable::add_opener(SessionId session, InodeId ino, bool writer) {
-    bool& is_writer = inodes_[ino].openers[session];
-    is_writer = is_writer || writer;
+    inodes_[ino].openers.try_emplace(session);
+    if (writer) set_use(session, ino, FileUse::write, true);
     by_session_[session].insert(ino);
+}
+
+void LeaseTable::set_use(SessionId session, InodeId ino, FileUse use, bool uses) {
+    if (!has_open(session, ino)) return;
+    uint8_t& bits = inodes_.at(ino).openers.at(session);
+    const auto bit = static_cast<uint8_t>(use);
+    bits = static_cast<uint8_t>(uses ? bits | bit : bits & ~bit);
+}
+
+std::vector<SessionId> LeaseTable::users(InodeId ino, FileUse use) const {
+    std::vector<SessionId> found;
+    const auto it = inodes_.find(ino);
+    if (it == inodes_.end()) return found;
+    for (const auto& [session, bits] : it->second.openers) {
+        if ((bits & static_cast<uint8_t>(use)) != 0) found.push_back(session);
+    }
+    return found;
 }
 
 void LeaseTable::remove_opener(SessionId session, InodeId ino) {
@@ -43,6 +60,14 @@ bool LeaseTable::is_open(InodeId ino) const {
     if (strangers_ != 0) return true;
     auto it = inodes_.find(ino);
     return it != inodes_.end() && !it->second.openers.empty();
+}
+
+std::vector<SessionId> LeaseTable::openers_of(InodeId ino) const {
+    std::vector<SessionId> found;
+    const auto it = inodes_.find(ino);
+    if (it == inodes_.end()) return found;
+    for (const auto& [session, writes] : it->second.openers) found.push_back(session);
+    return found;
 }
 
 bool LeaseTable::has_open(SessionId session, InodeId ino) const {

@@ -36,6 +36,7 @@
 namespace lumeofs::metad {
 
 enum class Lease : uint8_t { none = 0, read = 1, write = 2 };
+enum class FileUse : uint8_t { write = 1, execute = 2 };  // bits
 // drop: a read lease; show: the attributes, and keep everything.
 enum class RecallWhat : uint8_t { flush = 1, revoke = 2, drop = 3, show = 4 };
 // A demand on the holder of an inode.
@@ -85,8 +86,12 @@ public:
     void add_opener(SessionId session, InodeId ino, bool writer);
     void remove_opener(SessionId session, InodeId ino);
     bool is_open(InodeId ino) const;
+    std::vector<SessionId> openers_of(InodeId ino) const;
     bool only_opener(SessionId session, InodeId ino) const;  // nobody else has it open
     bool has_open(SessionId session, InodeId ino) const;
+    // The openers that may have the file open for `use` (sessions/running_programs.h).
+    std::vector<SessionId> users(InodeId ino, FileUse use) const;
+    void set_use(SessionId session, InodeId ino, FileUse use, bool uses);  // if it is an opener
 
     // --- the lease
     Lease held(SessionId session, InodeId ino) const;
@@ -184,7 +189,7 @@ private:
         uint64_t inherited_mtime = 0;
     };
     struct Inode {
-        std::map<SessionId, bool> openers;  // value: writer
+        std::map<SessionId, uint8_t> openers;  // value: bits of FileUse
         std::map<SessionId, Holder> holders;
         Lease mode = Lease::none;  // of all holders
         int blocks = 0;

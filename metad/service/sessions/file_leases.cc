@@ -57,8 +57,16 @@ void FileLeases::open(SessionId id, const wire::OpenT& op, const Answer& answer)
     if (directories_.revoke_covers(id, {ino}, again)) return;
     if (!leader_.state.inode(ino)) return answer(session_error(Errc::stale, "the inode is gone"));
     if (writer && gates_.bars_lease(id, ino)) return gates_.wait(nullptr, again);
+    const bool executes = (op.flags & static_cast<uint32_t>(wire::OpenFlags::execute)) != 0;
+    const auto decided = [=](const Status& verdict) {
+        verdict.is_ok() ? again() : answer(session_error(verdict));
+    };
+    if (writer && programs_.defers(id, ino, FileUse::write, decided)) return;
+    if (executes && programs_.defers(id, ino, FileUse::execute, decided)) return;
     // Registered before the recall, so that an unlink meanwhile keeps the data.
     leader_.leases.add_opener(id, ino, writer);
+    if (writer) programs_.admit(id, ino, FileUse::write);
+    if (executes) programs_.admit(id, ino, FileUse::execute);
     const bool shares = op.shares && !writer && leader_.format().has(Feature::shared_leases);
     const LeaseTable::Looked go = leader_.guarded([=, this](const wire::AttrT* shown) {
         LiveSession* session = leader_.sessions.active(id);
@@ -181,7 +189,8 @@ void FileLeases::fill_layout(SessionId id, InodeId ino, bool writable, wire::Met
 
 bool FileLeases::is_allowed(SessionId id, InodeId ino, bool writes, const Answer& refuse) {
     ExportGuard guard(leader_, id);
-    const Status allowed = guard.check_data(ino, writes);
+    Status allowed = guard.check_data(ino, writes);
+    if (allowed.is_ok() && writes) allowed = leader_.check_not_stopped(id, ino);
     guard.count(allowed.code());
     if (!allowed.is_ok()) refuse(session_error(allowed));
     return allowed.is_ok();

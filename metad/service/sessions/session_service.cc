@@ -36,6 +36,25 @@ void extend_recalls(Leader& leader, SessionId id, const wire::ObeyingT& op) {
     }
 }
 
+// Moves a session to a key of the same origin. The result makes the client repeat its Attach.
+Status rekey(Leader& leader, SessionFencing& fencing, SessionId id, uint64_t credential) {
+    if (leader.format().has(Feature::key_replacement) && !fencing.is_proposing(id)) {
+        wire::ApplyOpenSessionT command;
+        command.rekeys = id.value;
+        command.credential = credential;
+        wire::CommandOpUnion op;
+        op.Set(std::move(command));
+        fencing.propose(id, std::move(op), [&leader, id](bool) {
+            LiveSession* session = leader.sessions.active(id);
+            const auto row = leader.state.session(id);
+            if (!session || !row) return;
+            session->credential = row->credential;
+            session->attached = false;
+        });
+    }
+    return Status(Errc::unavailable, "the session is changing its key");
+}
+
 }  // namespace
 
 SessionService::SessionService(Leader& leader, ConfigService& configs)
@@ -114,8 +133,8 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
     if (const auto* op = request.op.AsOpen()) {
         recovery_.when_done([this, id, op = *op, answer] { files_.open(id, op, answer); });
     } else if (const auto* release = request.op.AsRelease()) {
-        files_.close(id, InodeId{release->ino});
-        for (uint64_t ino : release->others) files_.close(id, InodeId{ino});
+        close_file(id, InodeId{release->ino});
+        for (uint64_t ino : release->others) close_file(id, InodeId{ino});
         answer({});
     } else if (const auto* acquire_op = request.op.AsAcquireLease()) {
         recovery_.when_done(
@@ -160,11 +179,18 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
     }
 }
 
+void SessionService::close_file(SessionId id, InodeId ino) {
+    files_.close(id, ino);
+    orphans_.check_closed(id, ino);
+}
+
 void SessionService::acknowledge_recall(SessionId id, const wire::RecallAckT& ack) {
     if (ack.kind == wire::RecallKind::drop) {
         leader_.readers.acknowledge(id, InodeId{ack.ino}, ack.recall);
     } else if (ack.kind == wire::RecallKind::moved || ack.kind == wire::RecallKind::removed) {
         news_.followed(id, ack.recall);
+    } else if (ack.kind == wire::RecallKind::executing || ack.kind == wire::RecallKind::writing) {
+        files_.programs().answered(id, ack);
     } else {
         leader_.leases.acknowledge(id, InodeId{ack.ino}, ack.recall, leader_.loop.now());
     }
@@ -252,6 +278,9 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     if (exported.code() == Errc::noent)  // it would lose its writes over a slip of somebody else
         return answer(session_error(Errc::unavailable, exported.status().text()));
     if (!exported) return answer(session_error(exported.status()));
+    if (const uint64_t key = peer->hello().login.credential;
+        session.credential != 0 && session.credential != key)
+        return answer(session_error(rekey(leader_, fencing_, id, key)));
     if (op.number > session.last_attach) {
         session.declared = std::vector<wire::OpenRecordT>();
         session.declared_bytes = 0;
@@ -279,6 +308,7 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     session.peer = peer;
     session.exported = std::move(*exported);
     session.news.wanted = op.directory_news;
+    session.reports_use = op.reports_use;
     directories_.declare_cached(session);
     // A lease that was granted in an answer which the client had not got when it sent this is not
     // declared and ends below: a repeat of the request must not be told of it again.
@@ -321,6 +351,7 @@ std::vector<InodeId> SessionService::declare(LiveSession& session) {
             continue;
         }
         if (open.readers + open.writers > 0) leases.add_opener(id, ino, open.writers > 0);
+        if (open.executes) leases.set_use(id, ino, FileUse::execute, true);
         declared.insert(ino);
         locks_.attached(session, open);
         if (open.abandoned && !planted_bug("metad.abandoned_tail_stays")) lost.push_back(ino);
@@ -366,6 +397,7 @@ void SessionService::end_attach(SessionId id,
     for (InodeId ino : lost) reply.lost.push_back(ino.value);
     reply.lease_time_ns = static_cast<uint64_t>(leader_.lease_lengths.granted_to_clients());
     reply.cluster_time_ns = leader_.cluster_time();
+    reply.clock_lead_ns = leader_.clock_lead();
     reply.roomy = leader_.is_roomy();
     reply.nearly_full = !reply.roomy && is_nearly_full(leader_);
     session->writer = writer_name(*leader_.state.session(id));
@@ -390,6 +422,7 @@ void SessionService::renew(LiveSession& session, const wire::RenewT& op, const A
         reply.lease_time_ns = static_cast<uint64_t>(leader_.lease_lengths.granted_to_clients());
     }
     reply.cluster_time_ns = leader_.cluster_time();
+    reply.clock_lead_ns = leader_.clock_lead();
     reply.roomy = leader_.is_roomy();
     reply.nearly_full = !reply.roomy && is_nearly_full(leader_);
     reply.nodes_version = leader_.state.nodes_version();
@@ -399,6 +432,7 @@ void SessionService::renew(LiveSession& session, const wire::RenewT& op, const A
     reply.keys = leader_.passes.give(session.peer->hello(), op.keys.get());
     if (op.keys) session.key_generation = op.keys->generation;
     session.traffic.note(op, leader_.loop.now());
+    reply.wants_activity = leader_.loop.now() < session.traffic.activity_wanted_until;
     answer(reply);
 }
 
