@@ -40,6 +40,8 @@ Call::Call(const Json& given, std::vector<std::string> metads)
         guess_.clear();
     } else {
         metads_ = {"127.0.0.1:9100"};
+        is_metads_file_private_ =
+            access(file.c_str(), F_OK) == 0 && access(file.c_str(), R_OK) != 0;
         if (access(file.c_str(), F_OK) == 0)
             guess_ += "; " + (noted ? file + " is empty" : std::string(noted.status().text()));
     }
@@ -50,8 +52,11 @@ Status Call::read_key() {
     const auto roles = {Role::admin, Role::metad, Role::metrics, Role::client};
     const char* of_environment = std::getenv("LUMEOFS_KEY_FILE");
     if (key_file_.empty() && of_environment) key_file_ = of_environment;
+    const bool is_named = !key_file_.empty();
     key_file_ = auth::choose_key_file(key_file_, metads_, roles);
     if (key_file_.empty()) return ok_status();
+    if (!is_named && access(key_file_.c_str(), R_OK) != 0)
+        return Status(Errc::config, key_file_ + " cannot be read: run this as root, or give --key");
     LFS_ASSIGN(const auth::Tokens tokens, auth::read_key_file(key_file_, roles));
     const bool is_of_cluster = tokens[0].role == Role::metad;
     key_ = is_of_cluster ? auth::ClusterKeys(tokens).token_for(Role::admin, {}, 0) : tokens[0];
@@ -82,7 +87,7 @@ ApiRequest Call::request(std::string_view route) const {
 ApiAnswer Call::ask(ApiRequest request, std::string_view pages) {
     std::vector<Json> all;
     for (;;) {
-        ApiAnswer page = admin().ask_leader(request);
+        ApiAnswer page = through_mount ? through_mount(request) : admin().ask_leader(request);
         if (page.json[pages].is_null()) return page;
         for (const Json& item : page.json[pages].items()) all.push_back(item);
         if (page.json["next"].is_null()) return {page.status, page.json.set(pages, all)};
@@ -154,6 +159,12 @@ int Call::complain(const ApiAnswer& error) const {
     const bool nobody = error.error_code() == "no_leader" || error.error_code() == "unreachable";
     const std::string next = error.json["error"]["next"].text();
     if (as_json()) print(error.json.indented() + "\n");
+    if (nobody && is_metads_file_private_) {
+        fmt::print(stderr,
+                   "lumeofs: {} cannot be read: run this as root, or give --metads and --key\n",
+                   metads_file(auth::kKeyDirectory));
+        return kExitUnreachable;
+    }
     if (!metads_.empty() || !nobody)
         fmt::print(stderr, "lumeofs: {}\n", printable(error.error_text()));
     if (!next.empty()) {

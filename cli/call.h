@@ -48,11 +48,15 @@ public:
     int tell(std::string_view route, const Show& show) { return tell(ask(route), show); }
     int complain(const ApiAnswer& error) const;
 
+    // If it is set, ask() sends its requests there and needs no key.
+    std::function<ApiAnswer(const ApiRequest&)> through_mount;
+
 private:
     const Json given_;
     std::vector<std::string> metads_;
     std::string guess_;  // why metads_ is only a guess
     Status metads_file_error_;
+    bool is_metads_file_private_ = false;
     std::string key_file_;
     std::optional<auth::Token> key_;
     std::optional<AdminClient> admin_;

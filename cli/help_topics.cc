@@ -10,13 +10,14 @@ struct Topic {
 };
 
 constexpr Topic kTopics[] = {
-    {"Cluster health", " status explain doctor events mute "},
-    {"Setup and servers", " nodes node disk raft volume upgrade vip init join config dev "},
+    {"Cluster health", " status explain doctor events mute support-bundle "},
+    {"Setup and servers", " nodes node host disk raft volume upgrade vip init join config dev "},
     {"Data maintenance", " recovery rebalance gc scrub chunks chunk verify "},
-    {"Files and directories", " file upload download ls cat clone rm dirstat policy quota "},
+    {"Files and directories",
+     " file upload download ls cat clone rm dirstat largest policy quota "},
     {"Data protection", " snapshot trash backup synceronly mirror "},
-    {"Clients and access", " sessions client token key certificate audit sync "},
-    {"Monitoring and API", " top stats profile slow metrics api "},
+    {"Clients and access", " sessions client token export key certificate audit sync "},
+    {"Monitoring and API", " top oplog stats profile slow metrics api "},
 };
 
 constexpr std::string_view kExamples[] = {
@@ -51,6 +52,10 @@ constexpr std::string_view kExamples[] = {
     "snapshot delete /home monday",
     "snapshot schedule /home --every 1h --keep 24",
     "snapshot rollback /home monday",
+    "snapshot diff /home monday tuesday",
+    "largest /home --depth 1",
+    "top --by user",
+    "top /mnt --by file",
     "trash time /home 7d",
     "trash restore /home/anna/notes.txt",
     "backup now --to /backup/lumeofs",
@@ -61,6 +66,9 @@ constexpr std::string_view kExamples[] = {
     "token create --name web --export /www --ro",
     "token create --role chunkd --uses 3",
     "token revoke web",
+    "token extend web --expires 90d",
+    "export set 10.1.0.0/16 /home --ro",
+    "host retire 10.0.0.4 --plan",
     "api GET /nodes",
     "dev up --chunkds 4",
 };

@@ -2,7 +2,6 @@
 #include "cli/host_paths.h"
 
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -14,13 +13,13 @@
 
 #include "cli/file_tree.h"
 #include "cli/format.h"
-#include "cli/mount_table.h"
 #include "cli/ops/ops.h"
 #include "cli/process.h"
 #include "cli/transfer.h"
 #include "client/remote/remote_fs.h"
 #include "common/base/cluster_id.h"
 #include "common/config/addresses.h"
+#include "common/env/mount_table.h"
 
 namespace lumeofs::cli {
 namespace {
@@ -42,7 +41,8 @@ Status status_of_answer(const ApiAnswer& answer) {
 // In a mount, `ls` must show the files that `rm` would delete.
 bool defaults_to_working_directory(const Arguments& typed) {
     const auto is_omitted = [&typed](const char* key) { return typed.given[key].is_null(); };
-    return (typed.command->run == list_directory || typed.command->run == upload) &&
+    return (typed.command->run == list_directory || typed.command->run == upload ||
+            typed.command->run == show_largest) &&
            std::ranges::all_of(std::array{"remote", "metads", "dir", "volume"}, is_omitted);
 }
 
@@ -97,32 +97,6 @@ std::string key_file_of_mount(const HostMount& mount) {
     const size_t from = at + kOption.size();
     const std::string file = options.substr(from, options.find('\n', from) - from);
     return file == "none" || access(file.c_str(), R_OK) == 0 ? file : "";
-}
-
-Result<Arguments> with_cluster_of(const HostMount& mount, Arguments typed) {
-    LFS_ASSIGN(const Source source, parse_source(mount.source));
-    Call usual(typed.given, typed.metads);
-    const auto is_known = [&usual](const std::string& address) {
-        return std::ranges::count(usual.metads(), address) != 0;
-    };
-    const bool is_same = std::ranges::any_of(source.metads, is_known);
-    if (!typed.given["metads"].is_null() || !typed.given["dir"].is_null()) {
-        if (is_same) return typed;
-        LFS_TRY(usual.read_key());
-        const ApiAnswer status = usual.admin().ask_leader({"GET", "/cluster/status"});
-        LFS_TRY(status_of_answer(status));
-        if (status.json["cluster"]["id"].text() == mount_attribute(mount, kClusterAttribute))
-            return typed;
-        return refuse_path(mount.point + " is not a mount of the cluster that you named");
-    }
-    if (!is_same) typed.metads = source.metads;
-    if (!typed.given["key"].is_null() || std::getenv("LUMEOFS_KEY_FILE") != nullptr) return typed;
-    Call direct(typed.given, typed.metads);
-    const bool has_key = direct.read_key().is_ok() && direct.key();
-    const std::string own = key_file_of_mount(mount);
-    if (!own.empty() && (!has_key || (!is_same && (opens_session(typed) || own == "none"))))
-        typed.given.set("key", own);
-    return typed;
 }
 
 // The present name; empty if only the key tells it.
@@ -184,7 +158,7 @@ Result<std::string> root_of_mount(const HostMount& mount, const Arguments& typed
     struct stat root = {};
     if (stat(mount.point.c_str(), &root) != 0)
         return refuse_path(mount.point + ": " + std::strerror(errno));
-    if (format("{}:{}", major(root.st_dev), minor(root.st_dev)) != mount.device)
+    if (root.st_dev != mount.device)
         return refuse_path(mount.point + " is covered by another mount");
     if (!mount_attribute(mount, kSnapshotMountAttribute).empty()) return refuse_root(mount);
     Call call(typed.given, typed.metads);
@@ -251,11 +225,36 @@ Result<std::string> as_host_path(const std::vector<HostMount>& table,
 
 }  // namespace
 
+Result<Arguments> with_cluster_of(const HostMount& mount, Arguments typed) {
+    LFS_ASSIGN(const Source source, parse_source(mount.source));
+    Call usual(typed.given, typed.metads);
+    const auto is_known = [&usual](const std::string& address) {
+        return std::ranges::count(usual.metads(), address) != 0;
+    };
+    const bool is_same = std::ranges::any_of(source.metads, is_known);
+    if (!typed.given["metads"].is_null() || !typed.given["dir"].is_null()) {
+        if (is_same) return typed;
+        LFS_TRY(usual.read_key());
+        const ApiAnswer status = usual.admin().ask_leader({"GET", "/cluster/status"});
+        LFS_TRY(status_of_answer(status));
+        if (status.json["cluster"]["id"].text() == mount_attribute(mount, kClusterAttribute))
+            return typed;
+        return refuse_path(mount.point + " is not a mount of the cluster that you named");
+    }
+    if (!is_same) typed.metads = source.metads;
+    if (!typed.given["key"].is_null() || std::getenv("LUMEOFS_KEY_FILE") != nullptr) return typed;
+    Call direct(typed.given, typed.metads);
+    const bool has_key = direct.read_key().is_ok() && direct.key();
+    const std::string own = key_file_of_mount(mount);
+    if (!own.empty() && (!has_key || (!is_same && (opens_session(typed) || own == "none"))))
+        typed.given.set("key", own);
+    return typed;
+}
+
 Result<Arguments> resolve_host_paths(const Arguments& typed) {
     const std::vector<std::string> keys = path_arguments(typed);
     if (keys.empty() && !lists_volume(typed)) return typed;
-    const Result<std::string> mountinfo = read_whole_file("/proc/self/mountinfo");
-    const std::vector<HostMount> table = parse_mount_table(mountinfo ? *mountinfo : "");
+    const std::vector<HostMount> table = read_mount_table();
     if (keys.empty()) {
         std::error_code error;
         const HostPath directory = std::filesystem::current_path(error);

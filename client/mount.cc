@@ -71,7 +71,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
                 [this](const InodePtr& inode, bool back) { leases_.on_released(inode, back); },
                 [this](const InodePtr& inode) { leases_.advance(inode); },
                 [this](Inode& inode, Errc why) { salvage.on_failure(inode, why); }}),
-      quotas_(meta_, inodes_, flusher_),
+      quotas_(loop_, meta_, inodes_, flusher_),
       leases_(loop_,
               meta_,
               known_names_,
@@ -209,8 +209,15 @@ void Mount::forget_names() {
     directories_.give_all_back();
 }
 
+void Mount::describe_host(std::string kernel_release, bool restarts) {
+    kernel_release_ = std::move(kernel_release);
+    restarts_ = restarts;
+}
+
 void Mount::report(wire::RenewT* renewal) const {
     report_load(tracker.stats(), inodes_, renewal);
+    renewal->kernel = kernel_release_;
+    renewal->restarts = restarts_;
     renewal->unwritten_bytes = flusher_.dirty_bytes();
     renewal->lost_in_crash = inodes_.untold().lost_in_crash();
     for (const auto& [ino, inode] : inodes_.all()) {
@@ -253,6 +260,8 @@ void Mount::on_recall(const wire::RecallT& recall) {
     if (recall.of_directory) return directories_.on_recall(recall);
     if (recall.kind == Kind::locks || recall.kind == Kind::break_locks)
         return locks.on_recall(recall);
+    if (recall.kind == Kind::executing || recall.kind == Kind::writing)
+        return files.report_use(recall);
     if (recall.kind != Kind::moved && recall.kind != Kind::removed)
         return appends.on_recall(recall);
     if (!options_.follow) return;

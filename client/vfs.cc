@@ -74,22 +74,6 @@ void sync_file(
     });
 }
 
-void write_admitted(Mount& mount,
-                    const Caller& caller,
-                    const HandlePtr& file,
-                    const WriteJob& job,
-                    Done<uint64_t> done) {
-    if (job.way != Way::through_pages)
-        return mount.writer.write(caller, file, job, std::move(done));
-    auto ended = [=, &mount](const Result<uint64_t>& written) {
-        done(written);
-        mount.pages.end_write(*file->inode, {job.offset, job.data.size()});
-    };
-    mount.pages.begin_write(file->inode, [=, &mount](const Status& status) {
-        status.is_ok() ? mount.writer.write(caller, file, job, ended) : ended(status);
-    });
-}
-
 void open_checked(
     Mount& mount, const Caller& caller, InodeId ino, uint32_t flags, Done<Opened> done) {
     if (ViewNumbers::is_view(ino)) return mount.view_files.open(caller, ino, flags, done);
@@ -300,9 +284,8 @@ void Vfs::setattr(
         if (Status may = mount_->lost_locks.check(caller.pid); !may.is_ok()) return done(may);
         if (caller.waits()) mount_->attributes.setattr(caller, ino, counted, done);
     };
-    // A flag of chattr(1) would refuse the stores that were made before it.
-    if (attrs.flags) return mount_->pages.collect_stores(ino, [=] { set(attrs); });
-    mount_->holes.count_left(caller, ino, attrs, set);
+    mount_->pages.before_setattr(
+        ino, attrs, [=, this] { mount_->holes.count_left(caller, ino, attrs, set); });
 }
 
 void Vfs::statfs(Caller caller, InodeId ino, Done<StatFs> done) {
@@ -398,7 +381,8 @@ void Vfs::write(Caller caller,
     // Now, as it may wait for longer than those writes are known; and again when it is taken in.
     if (way == Way::of_page) data = Pages::under_passing(*file->inode, offset, std::move(data));
     const WriteJob job{offset, std::move(data), way, as_opened ? opened_so : append == Append::yes};
-    if (job.at_end) done = mount_->appends.begin(file->ino, way, job.data.size(), std::move(done));
+    if (job.at_end)
+        done = mount_->appends.begin(file->ino, way, {offset, job.data.size()}, std::move(done));
     done = mount_->tracker.track<uint64_t>(caller, "write", file->ino, std::move(done));
     if (sync != Sync::none) {
         done = [=, this, done = std::move(done)](Result<uint64_t> written) {
@@ -409,9 +393,9 @@ void Vfs::write(Caller caller,
             sync_file(*mount_, caller, file, sync == Sync::data, std::move(synced));
         };
     }
-    if (!job.at_end) return write_admitted(*mount_, caller, file, job, std::move(done));
+    if (!job.at_end) return mount_->writer.submit(caller, file, job, std::move(done));
     mount_->appends.admit(file->inode, caller.pid, way, [=, this, done = std::move(done)] {
-        write_admitted(*mount_, caller, file, job, done);
+        mount_->writer.submit(caller, file, job, done);
     });
 }
 
@@ -493,6 +477,13 @@ void Vfs::copy_file_range(Caller caller,
     done = mount_->tracker.track<uint64_t>(caller, "copy_file_range", target->ino, std::move(done));
     CopyJob job{source, from_offset, target, to_offset, length};
     mount_->copier.copy(caller, job, std::move(done));
+}
+
+void Vfs::replace_contents(Caller caller, HandleId from, HandleId to, StatusDone done) {
+    const HandlePtr source = mount_->handle(from), target = mount_->handle(to);
+    if (!source || source->is_dir() || source->is_view() || !target || !target->writer)
+        return done(Status(Errc::badf));
+    mount_->copier.replace(caller, {source, 0, target}, done);
 }
 
 // --- the kernel's names and attributes

@@ -89,9 +89,10 @@ Result<Json> install_given(Call& call) {
         return refuse_certificate("--from takes none of --print, --names and --days");
     LFS_ASSIGN(const std::vector<std::string> addresses, served_addresses());
     const std::string file = call["from"].text() == "-" ? "/dev/stdin" : call["from"].text();
-    LFS_ASSIGN(const std::string pem, read_whole_file(file));
+    LFS_ASSIGN(const std::string pem, read_whole_file(file, size_t{1} << 20));
     const Result<auth::Certificate> given = auth::parse_certificate(pem, pem);
     if (!given) return given.status().with_context(file);
+    LFS_TRY(auth::check_not_expired(*given).with_context(file));
     LFS_TRY(install_certificate(pem));
     for (const std::string& address : addresses) {
         if (!auth::is_valid_for(*given, address))

@@ -63,7 +63,9 @@ Result<HostPlan> plan_host_retirement(const ClusterInventory& cluster,
         const std::string name = token["name"].text(), id = token["id"].text();
         unknown.erase(name);
         unknown.erase(id);
-        if (token["state"].text() != "valid") continue;
+        // The key of a removed chunkd can still log in.
+        if (const std::string state = token["state"].text(); state != "valid" && state != "removed")
+            continue;
         const bool is_named = named_keys.contains(name) || named_keys.contains(id);
         if (is_named && used_elsewhere.contains(name))
             return Status(

@@ -213,6 +213,11 @@ Status HostRetirement::drain() {
             report_at = time_now() + kMinute / 2;
         }
         LFS_TRY(ask("DELETE /nodes/" + name, {{"lost", typed_["lost"].flag()}}, true));
+        // At once: after an interruption, nothing would connect this key with the host.
+        for (const Json& token : plan_.tokens) {
+            if (token["name"].text() == name)
+                LFS_TRY(ask("DELETE /tokens/" + token["id"].text(), {}, true));
+        }
     }
     return ok_status();
 }

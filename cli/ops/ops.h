@@ -16,8 +16,12 @@ Run show_status, explain, show_events, mute, list_clients, evict_client, list_lo
     call_api;
 // settings.cc: cluster-wide settings
 Run show_config, set_config, unset_config;
+// exports.cc: which addresses may mount; host_retirement.cc: the end of a host
+Run list_exports, set_export, remove_export, reset_exports, retire_host;
 // doctor.cc: what could go wrong
 Run doctor;
+// support_bundle.cc
+Run collect_support_bundle;
 // nodes.cc: the life of a node
 Run list_nodes, show_node, can_stop, set_maintenance, decommission, remove_node, readmit_node;
 // disks.cc: the disks of a chunkd
@@ -42,6 +46,8 @@ Run schedule_snapshots, roll_back_snapshot;
 // backups.cc: copies of the metadata
 Run show_backups, fetch_backup, schedule_backups, list_backups, show_backup, restore_backup,
     extract_backup, list_newer, free_unknown, check_backup_target;
+// cluster_stop.cc: a planned shutdown of all hosts
+Run stop_whole_cluster, start_whole_cluster;
 // write_fence.cc: no client writes
 Run show_write_fence, set_write_fence, lift_write_fence;
 // volumes.cc: the volumes, and their metads
@@ -51,8 +57,9 @@ Run list_volumes, list_map_changes, create_volume, rename_volume, delete_volume,
 Run list_mirrors, show_mirror, create_mirror, switch_mirror, promote_mirror, list_lost_changes,
     list_conflicts, rejoin_mirror, delete_mirror;
 // keys.cc: who may come in
-Run print_token, create_token, list_tokens, revoke_token, show_keys, rotate_key, renew_key,
-    retire_keys, show_audit;
+ApiAnswer renew_key_file(Call& call);
+Run extend_token, replace_token, print_token, create_token, list_tokens, revoke_token, show_keys,
+    rotate_key, renew_key, retire_keys, show_audit;
 // certificate.cc: HTTPS
 Run give_certificate;
 // joining.cc: the first key of a host
@@ -61,6 +68,8 @@ Run init_cluster, join_cluster;
 Run sync_mount;
 // mount_upgrades.cc
 Run upgrade_mounts;
+// activity.cc: the sources of load; tree_scans.cc: questions about whole trees
+Run show_activity, show_operations, show_largest, compare_snapshots;
 // figures.cc: where the time goes
 Run top, show_stats, show_profile, show_slow, show_metrics;
 

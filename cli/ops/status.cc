@@ -167,7 +167,7 @@ int show_status(Call& call) {
         if (call["nagios"].flag()) return tell_nagios(answer);
         if (watch) begin_screen();
         const int failed = call.tell(answer, status_text);
-        if (answer.error_code() == "no_leader" && !call.admin().metads().empty()) {
+        if (answer.error_code() == "no_leader" && !call.is_cluster_guessed()) {
             fmt::print(stderr,
                        "   next: start the metadata servers. If all are permanently lost, see "
                        "docs/BACKUP.md\n");
@@ -205,13 +205,13 @@ int explain(Call& call) {
 
 // Any metad answers: what has happened matters most when none leads.
 int show_events(Call& call) {
-    const ApiRequest request = call.request("GET /events limit");
+    const ApiRequest request = call.request("GET /events limit kind");
     const auto answers = call.admin().ask_all(call.admin().metads(), request);
     const auto good = std::ranges::find_if(answers, &ApiAnswer::is_ok);
     for (const ApiAnswer& one : answers) {
         if (good != answers.end() && one.status == 503)
             fmt::print(stderr,
-                       "lumeofs: some events are missing; see the server's log: {}\n",
+                       "lumeofs: the latest events may be missing; see the server's log: {}\n",
                        one.error_text());
     }
     return call.tell(good != answers.end() ? *good : call.ask(request), [](const Json& list) {
@@ -244,7 +244,8 @@ int list_clients(Call& call) {
         "GET /sessions",
         as_table("SESSION=id HOST=host MOUNT=mount KEY=key STATE=state CONNECTED=connected "
                  "OPEN=open_files OPS/S=ops_per_s SILENT=last_heard_ms OWES=owes RELEASE=release "
-                 "UNWRITTEN=unwritten_bytes STALLED=stalled_ms"));
+                 "UNWRITTEN=unwritten_bytes STALLED=stalled_ms KERNEL=kernel "
+                 "RESTARTABLE=restarts_after_crash"));
 }
 
 int evict_client(Call& call) { return call.tell("DELETE /sessions/*", record_text); }

@@ -111,6 +111,7 @@ struct Attr {
     Nanos attr_time = 0;
     Nanos name_time = 0;
     uint64_t data_version = 0;  // of the committed contents; 0 before cluster format 3
+    uint64_t reserved_end = 0;  // quotas are charged up to here, if it is beyond the size
 };
 
 // The changes of a setattr: only the fields that are set. The *_now flags mean the cluster's time.
@@ -124,7 +125,8 @@ struct SetAttrs {
     std::optional<uint32_t> flags;  // those of chattr(1)
     bool atime_now = false;
     bool mtime_now = false;
-    bool kill_suid = false;  // clear setuid, and setgid if group execute is set
+    bool kill_suid = false;     // clear setuid, and setgid if group execute is set
+    bool data_pending = false;  // with a size: opens fail until the size or mtime is set again
     uint32_t blocks_before = 0, blocks_left = 0;  // of the chunk that is cut: set by Vfs
     bool operator==(const SetAttrs&) const = default;
 };
@@ -181,7 +183,8 @@ struct StatFs {
 // open(2) flags, with the numbers of Linux so that an edge may pass them on as they came. Others
 // are ignored. O_EXCL counts in create() only.
 struct OpenMode {
-    static constexpr uint32_t kAccess = 3;  // 0 read, 1 write, 2 both
+    static constexpr uint32_t kAccess = 3;     // 0 read, 1 write, 2 both
+    static constexpr uint32_t kExecute = 040;  // the kernel's own open in execve(2)
     static constexpr uint32_t kExclusive = 0200;
     static constexpr uint32_t kTruncate = 01000;
     static constexpr uint32_t kAppend = 02000;

@@ -27,6 +27,7 @@ void Opens::ask(Task request) {
 
 void Opens::answered() {
     asking = false;
+    asked_flags = 0;
     if (waiting.empty()) return;
     const Task next = std::move(waiting.front());
     waiting.pop_front();

@@ -52,6 +52,7 @@ struct Opens {
     bool was_appended = false;  // through a handle that is closed
     bool reopened = false;      // and then opened for appending again
     bool asking = false;
+    uint32_t asked_flags = 0;  // of the Open that is under way
     std::deque<Task> waiting;
 
     bool wanted() const { return handles > 0 || pending > 0 || keeps_locks; }

@@ -41,6 +41,7 @@ void Copier::replace(const Caller& caller, const CopyJob& job, const StatusDone&
     op.from = job.from->ino.value;
     op.to = job.to->ino.value;
     op.from_offset = job.from_offset;
+    op.to_offset = job.to_offset;  // the truncate generation after the previous command
     op.replaces = true;
     op.clear_suid = !caller.keeps_set_id();
     Caller opener = caller;
@@ -48,7 +49,10 @@ void Copier::replace(const Caller& caller, const CopyJob& job, const StatusDone&
     names_.change(opener, op, [=, this](const MetaAnswer& answer) {
         if (answer.status.is_ok()) inodes_.learn(answer.reply);
         if (!answer.status.is_ok() || !answer.reply.more) return done(answer.status);
-        replace(caller, {job.from, answer.reply.changes, job.to}, done);
+        if (!answer.reply.attr) return done(Status(Errc::io));
+        replace(caller,
+                {job.from, answer.reply.changes, job.to, answer.reply.attr->truncate_generation},
+                done);
     });
 }
 

@@ -11,6 +11,7 @@ namespace {
 
 constexpr uint32_t kOpen = static_cast<uint32_t>(wire::OpenFlags::open);
 constexpr uint32_t kOpenWrite = kOpen | static_cast<uint32_t>(wire::OpenFlags::write);
+constexpr uint32_t kOpenExecute = static_cast<uint32_t>(wire::OpenFlags::execute);
 constexpr Nanos kLinger = 100 * kMillisecond;  // with a lease: opening it again costs nothing
 constexpr Nanos kGatherReleases = 5 * kMillisecond;
 // If this host loses power, its cached files keep their space after they are removed.
@@ -71,11 +72,12 @@ void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Ope
 }
 
 void OpenFiles::reopen(const InodePtr& inode, const StatusDone& done) {
-    const bool writer = inode->opens.writers > 0;
+    const bool writer = inode->opens.writers > 0, executes = inode->opens.executors > 0;
     inode->opens.ask([=, this] {
         wire::OpenT op;
         op.ino = inode->ino.value;
-        op.flags = writer ? kOpenWrite : kOpen;
+        op.flags = (writer ? kOpenWrite : kOpen) | (executes ? kOpenExecute : 0);
+        inode->opens.asked_flags = op.flags;
         op.shares = true;
         const uint64_t times = inode->lease.times_given_back();
         meta_.session_request(op, [=, this](const MetaAnswer& answer) {
@@ -83,6 +85,7 @@ void OpenFiles::reopen(const InodePtr& inode, const StatusDone& done) {
             if (answer.status.is_ok() && !inode->lost) {
                 inode->opens.registered = true;
                 inode->opens.registered_writer = writer;
+                inode->opens.registered_executor = executes;
                 leases_.take(inode, times, answer.reply);
                 locks_.opened(inode->ino, answer.reply);
             }
@@ -95,30 +98,34 @@ void OpenFiles::reopen(const InodePtr& inode, const StatusDone& done) {
 // Makes sure that the leader knows of the open. Requires: the caller has raised `pending`.
 void OpenFiles::make_known(const InodePtr& inode, uint32_t flags, StatusDone done) {
     inode->opens.ask([this, inode, flags, done = std::move(done)] {
-        const bool writer = wants_write(flags);
+        const bool writer = wants_write(flags), executes = (flags & OpenMode::kExecute) != 0;
         Opens& opens = inode->opens;
         // One that was only not yet released is opened anew if it has no lease: it may get one.
         const bool usable = opens.handles > 0 || inode->lease.writes() ||
                             (inode->lease.held() && meta_.lease_valid());
         const bool known = opens.registered && usable && (!writer || opens.registered_writer) &&
-                           !inode->lacks_data();
+                           (!executes || opens.registered_executor) && !inode->lacks_data();
         if (inode->lost || known) {
             done(inode->lost ? Status(Errc::no_session, "the session was ended") : ok_status());
             return opens.answered();
         }
         wire::OpenT op;
         op.ino = inode->ino.value;
-        op.flags = writer ? kOpenWrite : kOpen;
+        op.flags = (writer ? kOpenWrite : kOpen) | (executes ? kOpenExecute : 0);
+        inode->opens.asked_flags = op.flags;
         op.shares = true;
         const uint64_t times = inode->lease.times_given_back();
         meta_.session_request(op, [=, this, is_own = inode->dirty()](const MetaAnswer& answer) {
             if (answer.status.is_ok() && !inode->lost) {
                 inode->opens.registered = true;
                 inode->opens.registered_writer |= writer;
+                inode->opens.registered_executor |= executes;
                 inode->opens.cacheable = answer.reply.cacheable;
                 leases_.take(inode, times, answer.reply);
                 locks_.opened(inode->ino, answer.reply);
             }
+            // A create that found the file has opened it at the leader, so it needs a Release.
+            if (answer.status.code() == Errc::txtbsy) inode->opens.registered = true;
             done(answer.status.is_ok() && !is_own ? check_complete(answer.reply, flags)
                                                   : answer.status);
             inode->opens.answered();
@@ -153,6 +160,7 @@ void OpenFiles::add_handle(const InodePtr& inode,
     const bool written_past =
         no_pages || (file->writer ? file->may_map() && !alone : inode->opens.past > 0);
     file->cached = !opens_direct(flags) && !written_past;
+    if (inode->opens.handles == 0) inode->pages.watched_size = inode->shown().size;
     inode->opens.count(*file);
     const HandleId id = inodes_.open_handle(file);
     auto answer = [=](bool keep_cache) {
@@ -296,6 +304,7 @@ void OpenFiles::release(HandleId id) {
     if (file->writer && --file->inode->opens.writers == 0) file->inode->opens.created = false;
     if (file->writer) file->inode->opens.was_appended = (file->flags & OpenMode::kAppend) != 0;
     if (file->may_map()) --file->inode->opens.mappers;
+    if (file->executes()) --file->inode->opens.executors;
     // The next open decides about the pages that the kernel keeps.
     KernelPages& pages = file->inode->pages;
     if (file->inode->opens.handles == 0 && pages.phase == KernelPages::Phase::open)
@@ -307,6 +316,28 @@ void OpenFiles::release(HandleId id) {
     close_if_unused(inode);
 }
 
+void OpenFiles::report_use(const wire::RecallT& question, bool has_waited) {
+    wire::RecallAckT answer;
+    answer.ino = question.ino;
+    answer.recall = question.number;
+    answer.kind = question.kind;
+    if (const InodePtr inode = inodes_.find(InodeId{question.ino})) {
+        Opens& opens = inode->opens;
+        const bool writing = question.kind == wire::RecallKind::writing;
+        // An Open that is under way counts. Its result may depend on this answer, so do not wait.
+        const uint32_t use = writing ? kOpenWrite : kOpenExecute;
+        answer.in_use =
+            (writing ? opens.writers : opens.executors) > 0 || (opens.asked_flags & use) == use;
+        if (answer.in_use && !has_waited) {
+            loop_.after(kLastCloseLate, [this, question] { report_use(question, true); });
+            return;
+        }
+        (writing ? opens.registered_writer : opens.registered_executor) &= answer.in_use;
+    }
+    inodes_.given_up(InodeId{question.ino});  // a create that is under way must open it again
+    meta_.tell(answer);
+}
+
 void OpenFiles::close_if_unused(const InodePtr& inode) {
     if (!inode->opens.wanted() && !inode->lost) close(inode, lingers_);
 }
@@ -315,6 +346,9 @@ void OpenFiles::close_if_unused(const InodePtr& inode) {
 void OpenFiles::close(const InodePtr& inode, bool may_linger) {
     if (inodes_.find(inode->ino) == inode) inodes_.obtain(inode->ino);  // it is no longer cached
     flusher_.skip_empty_commit(*inode);
+    // An unlinked file counts towards its quotas until it is released.
+    if (inode->held && inode->held->attr.nlink == 0 && !inode->held->quota_accounts.empty())
+        may_linger = false;
     if (inode->lease.writes() && (inode->dirty() || inode->held->ends_with_commit())) {
         // A log that is opened for each line is written back once per kLinger.
         if (may_linger && inode->opens.reopened) return linger(inode);
@@ -337,6 +371,7 @@ void OpenFiles::close(const InodePtr& inode, bool may_linger) {
     inode->opens.ask([this, inode] {
         if (inode->lost) return inode->opens.answered();
         inode->opens.registered = inode->opens.registered_writer = false;
+        inode->opens.registered_executor = false;
         inode->lease.closed();
         locks_.closed(inode->ino);
         to_release_.push_back(inode);
@@ -354,6 +389,7 @@ bool OpenFiles::may_cache(const Inode& inode) const {
 void OpenFiles::tick() {
     leases_.tick();
     pages_.return_idle_leases();
+    sizes_.tick();
     inodes_.evict_older(loop_.now() - kCachedFor);
 }
 

@@ -21,6 +21,7 @@ Attr to_attr(const wire::AttrT& wire) {
     attr.ctime_ns = wire.ctime_ns;
     attr.btime_ns = wire.btime_ns;
     attr.version = wire.version;
+    attr.reserved_end = wire.reserved_end;
     attr.data_version = wire.data_version;
     attr.flags = wire.flags;
     return attr;
@@ -40,6 +41,7 @@ void put_attr(const Attr& attr, wire::AttrT* into) {
     into->ctime_ns = attr.ctime_ns;
     into->btime_ns = attr.btime_ns;
     into->version = attr.version;
+    into->reserved_end = attr.reserved_end;
     into->data_version = attr.data_version;
     into->flags = attr.flags;
 }
@@ -102,6 +104,7 @@ wire::SetAttrT to_wire(InodeId ino, const SetAttrs& attrs) {
     if (attrs.flags) add(Bits::flags);
     op.flags = attrs.flags.value_or(0);
     if (attrs.kill_suid) add(Bits::kill_suid);
+    op.data_pending = attrs.data_pending;
     return op;
 }
 

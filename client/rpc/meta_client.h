@@ -34,6 +34,7 @@
 
 #include "client/base/types.h"
 #include "client/base/view_numbers.h"
+#include "client/rpc/cluster_clock.h"
 #include "client/rpc/slot_table.h"
 #include "common/base/prng.h"
 #include "common/env/loop.h"
@@ -161,9 +162,10 @@ public:
     const wire::ExportT* exported() const { return exported_.get(); }  // null: everything
     std::string refusal() const;
     const Hello& hello() const { return hello_; }
+    bool has_key() const { return options_.keys != nullptr; }
     uint32_t group() const { return group_; }
     // The cluster's time, never behind what any answer has shown [35].
-    int64_t cluster_now() const { return loop_.now() + clock_.offset; }
+    int64_t cluster_now() const { return clock_.cluster.now(loop_.now()); }
     // A time that the leader gave to something: the cluster's clock is at least there.
     void observe_time(int64_t ctime_ns);
     // Asks for the lease to be renewed now (a refusal elsewhere says that the session may be gone).
@@ -193,6 +195,7 @@ private:
         Nanos lease_until = 0;
         bool roomy = false;
         bool nearly_full = false;
+        bool wants_activity = false;
 
         void extend(Nanos sent, const wire::MetaReplyT& reply);
     };
@@ -204,9 +207,8 @@ private:
         uint64_t hello_term = 0;
     };
     struct Clock {  // the cluster's, against ours
-        int64_t offset = 0;
+        ClusterClock cluster;
         Nanos heard_at = 0;  // our time of the leader's last answer
-        bool known = false;
     };
     struct Request {
         Kind kind = Kind::query;
@@ -295,6 +297,8 @@ private:
 public:
     // A query about one of these numbers goes to its view, and its answer has such numbers.
     ViewNumbers views{loop_};
+    // Optional. It is called for each renewal while an administrator watches the load.
+    std::function<wire::ActivityT()> report_activity;
 };
 
 // Frame and body of a reply as one answer; bytes that do not fit give Errc::corrupt.

@@ -5,7 +5,6 @@
 
 #include "client/rpc/meta_client.h"
 #include "common/auth/keyrings.h"
-#include "common/base/cluster_time.h"
 #include "common/base/log.h"
 #include "common/base/words.h"
 #include "common/wire/codec.h"
@@ -45,7 +44,7 @@ MetaClient::MetaClient(
 MetaClient::~MetaClient() = default;
 
 void MetaClient::start() {
-    clock_.offset = loop_.wall_now() - loop_.now();  // a guess until a leader answers
+    clock_.cluster.guess(loop_.now(), loop_.wall_now());
     phase_ = Phase::searching;
     metads_.start(first_metads_);
 }
@@ -97,10 +96,7 @@ std::string MetaClient::leader_address() const {
     return ready() ? metads_.address(leader_) : std::string();
 }
 
-void MetaClient::observe_time(int64_t ctime_ns) {
-    if (!clock_.known || ctime_ns - cluster_now() > kClockErrorMax) return;
-    clock_.offset = std::max(clock_.offset, ctime_ns - loop_.now());
-}
+void MetaClient::observe_time(int64_t ctime_ns) { clock_.cluster.observe(loop_.now(), ctime_ns); }
 
 // --- links
 
@@ -184,6 +180,7 @@ void MetaClient::attach(size_t at, uint64_t number, const std::shared_ptr<Declar
     op.number = number;
     op.locks_serial = left->locks_serial;
     op.resumes = true;
+    op.reports_use = true;
     op.directory_news = options_.follow != nullptr;
     for (size_t rows = 0; !left->opens.empty() && rows < kOpensPerAttach; ++rows) {
         wire::OpenRecordT& open = left->opens.back();
@@ -353,6 +350,8 @@ void MetaClient::renew() {
     if (leader_link() == nullptr) return;
     wire::RenewT op;
     events_.report_load(&op);
+    if (session_.wants_activity && report_activity)
+        op.activity = std::make_unique<wire::ActivityT>(report_activity());
     op.nodes_version = nodes_version_;
     if (options_.keys) op.keys = options_.keys->held();
     wire::SessionOpUnion request;
@@ -372,6 +371,7 @@ void MetaClient::on_renewed(uint64_t link, Nanos sent, RpcReply reply) {
     if (answer.status.is_ok()) {
         const bool expired = !lease_valid();
         session_.extend(sent, answer.reply);
+        session_.wants_activity = answer.reply.wants_activity;
         learn(answer.reply);
         if (expired) events_.on_lease();
     } else if (code == Errc::no_session || code == Errc::fenced) {
@@ -393,13 +393,8 @@ void MetaClient::learn(const wire::MetaReplyT& reply) {
         hello_.cluster_id_high = reply.cluster_id_high;
         hello_.cluster_id_low = reply.cluster_id_low;
     }
-    if (reply.cluster_time_ns != 0) {
-        // Down only slowly: an answer that was long on its way shows an old time.
-        const int64_t offset = reply.cluster_time_ns - loop_.now();
-        const bool follows = clock_.known && clock_.offset - offset < kClockErrorMax;
-        clock_.offset = follows ? std::max(offset, clock_.offset - 100 * kMicrosecond) : offset;
-        clock_.known = true;
-    }
+    if (reply.cluster_time_ns != 0)
+        clock_.cluster.follow(loop_.now(), reply.cluster_time_ns, reply.clock_lead_ns);
     if (reply.keys && options_.keys) options_.keys->take(*reply.keys);
     if (reply.nodes_version != 0) nodes_version_ = reply.nodes_version;
     for (const auto& node : reply.nodes) {

@@ -16,6 +16,9 @@
 #include <sstream>
 #include <vector>
 
+#include "common/env/mount_table.h"
+#include "fuse/callers/process_probe.h"
+
 namespace lumeofs::fusefs {
 namespace {
 
@@ -42,20 +45,6 @@ constexpr uint64_t kHarmless = bit_of(SIGCHLD) | bit_of(SIGCONT) | bit_of(SIGSTO
                                bit_of(SIGTSTP) | bit_of(SIGTTIN) | bit_of(SIGTTOU) |
                                bit_of(SIGURG) | bit_of(SIGWINCH);
 
-// "PID (COMMAND) STATE PPID PGRP SESSION TTY TPGID FLAGS …"; a command may contain anything.
-bool has_ended(pid_t pid) {
-    constexpr uint64_t kExiting = 4;  // PF_EXITING
-    std::string stat;
-    std::ifstream file = about(pid, "stat");
-    std::getline(file, stat, '\0');
-    std::istringstream fields(stat.substr(stat.rfind(')') + 1));
-    std::string skipped;
-    for (int i = 0; i < 6; ++i) fields >> skipped;
-    uint64_t flags = kExiting;
-    fields >> flags;
-    return (flags & kExiting) != 0;
-}
-
 // The process of a thread, its parent, and so on; but for init.
 std::vector<pid_t> line_of(pid_t pid) {
     std::vector<pid_t> processes;
@@ -72,13 +61,10 @@ std::vector<pid_t> line_of(pid_t pid) {
 
 // By /proc alone: a look at the file itself would ask this very thread.
 bool has_descriptor(pid_t pid, dev_t device, uint64_t ino) {
-    const std::string our = std::to_string(major(device)) + ":" + std::to_string(minor(device));
+    if (pid <= 0 || !is_proc_ours()) return false;
     std::set<std::string> ours;  // numbers of mounts
-    std::ifstream mounts = about(pid, "mountinfo");
-    for (std::string line; std::getline(mounts, line);) {
-        std::string mount, above, its;
-        std::istringstream(line) >> mount >> above >> its;
-        if (its == our) ours.insert(mount);
+    for (const HostMount& mount : read_mount_table("/proc/" + std::to_string(pid) + "/mountinfo")) {
+        if (mount.device == device) ours.insert(std::to_string(mount.id));
     }
     std::error_code gone;
     std::filesystem::directory_iterator at("/proc/" + std::to_string(pid) + "/fdinfo", gone);
@@ -90,6 +76,24 @@ bool has_descriptor(pid_t pid, dev_t device, uint64_t ino) {
         if (ours.contains(mount) && number == std::to_string(ino)) return true;
     }
     return false;
+}
+
+// A signal waits for the program to come back from its call, and will end it then; or it has ended,
+// and closes its files. By then it has no memory, like a kernel thread; only those ignore SIGSTOP.
+bool shows_death(pid_t pid) {
+    std::ifstream status = about(pid, "status");
+    if (!status) return true;
+    uint64_t pending = 0, handled = 0;
+    bool has_memory = false, is_of_kernel = false;
+    for (std::string line; std::getline(status, line);) {
+        const std::string field = line.substr(0, 7);
+        const auto mask = [&line] { return std::stoull(line.substr(7), nullptr, 16); };
+        if (field == "VmSize:") has_memory = true;
+        if (field == "SigIgn:") is_of_kernel = (mask() & bit_of(SIGSTOP)) != 0;
+        if (field == "SigPnd:" || field == "ShdPnd:") pending |= mask();
+        if (field == "SigBlk:" || field == "SigIgn:" || field == "SigCgt:") handled |= mask();
+    }
+    return (pending & ~handled & ~kHarmless) != 0 || (!has_memory && !is_of_kernel);
 }
 
 }  // namespace
@@ -149,29 +153,22 @@ std::string command_of(pid_t pid) {
     return name;
 }
 
-// A signal waits for the program to come back from its call, and will end it then; or it has ended,
-// and closes its files.
 bool is_dying(pid_t pid) {
-    std::ifstream status = about(pid, "status");
-    if (!status) return true;
-    uint64_t pending = 0, handled = 0;
-    for (std::string line; std::getline(status, line);) {
-        const std::string field = line.substr(0, 7);
-        const auto mask = [&line] { return std::stoull(line.substr(7), nullptr, 16); };
-        if (field == "SigPnd:" || field == "ShdPnd:") pending |= mask();
-        if (field == "SigBlk:" || field == "SigIgn:" || field == "SigCgt:") handled |= mask();
-    }
-    return (pending & ~handled & ~kHarmless) != 0 || has_ended(pid);
+    return probe_process([pid] { return shows_death(pid); });
 }
 
 bool belongs_to(pid_t pid, pid_t process) {
-    const std::vector<pid_t> its = line_of(process);
-    return !its.empty() && std::ranges::count(line_of(pid), its.front()) > 0;
+    return probe_process([=] {
+        const std::vector<pid_t> its = line_of(process);
+        return !its.empty() && std::ranges::count(line_of(pid), its.front()) > 0;
+    });
 }
 
 bool has_open(pid_t pid, dev_t device, uint64_t ino) {
-    return std::ranges::any_of(line_of(pid),
-                               [=](pid_t one) { return has_descriptor(one, device, ino); });
+    return probe_process([=] {
+        return std::ranges::any_of(line_of(pid),
+                                   [=](pid_t one) { return has_descriptor(one, device, ino); });
+    });
 }
 
 // "NUMBER DESCRIPTOR COMMAND …", or "running" if it has not fallen asleep yet. An unknown caller

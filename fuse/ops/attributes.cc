@@ -4,10 +4,12 @@
 #include <unistd.h>
 #include "client/mount.h"
 #include "common/admin/figures.h"
+#include "common/admin/mount_control.h"
 #include "common/admin/mount_upgrade.h"
 #include "common/base/cluster_id.h"
 #include "fuse/callers/callers.h"
 #include "fuse/ops/ops.h"
+#include "fuse/serving/control_channel.h"
 
 namespace lumeofs::fusefs {
 namespace {
@@ -17,7 +19,11 @@ void tell_attr(const RequestPtr& request, const client::Attr& attr, bool asked) 
     if (!s.notifier() || !S_ISREG(attr.mode)) return request->attr(attr);
     // The kernel never drops the answer to a change. No earlier raise may come after it.
     const uint64_t size = asked ? s.vfs().size_to_raise(attr) : 0;
-    s.notifier()->raise_size(s.number(attr.ino), size, [=] { request->attr(attr); });
+    const Task reply = [=, &s] {
+        if (!asked || s.stopping()) return request->attr(attr);
+        s.vfs().parts().appends.before_attributes(attr.ino, size > 0, [=] { request->attr(attr); });
+    };
+    s.notifier()->raise_size(s.number(attr.ino), size, size > 0 ? s.after_earlier(reply) : reply);
 }
 
 // The attributes of `ino`, also of a directory or FIFO that is gone but that somebody here has. A
@@ -103,18 +109,29 @@ std::optional<uint32_t> flags_of(const fsxattr& wanted) {
     return flags;
 }
 
+void control_request(fuse_req_t req, fuse_ino_t ino, client::HandleId handle, View message) {
+    Session& s = session_of(req);
+    s.run(req, "ioctl", [&](const RequestPtr& r) {
+        r->hide_from_activity();
+        if (!s.control()) return r->error(Status(Errc::io));
+        s.control()->receive(r, s.inode(ino), handle, message);
+    });
+}
+
 // The kernel has checked who may set which. It has them in the form of XFS, too.
 void file_flags(fuse_req_t req,
                 fuse_ino_t ino,
                 unsigned command,
                 void* /*argument*/,
-                fuse_file_info* /*info*/,
-                unsigned /*flags*/,
+                fuse_file_info* info,
+                unsigned ioctl_flags,
                 const void* in,
                 size_t in_bytes,
                 size_t out_bytes) {
     Session& s = session_of(req);
     const auto* bytes = static_cast<const uint8_t*>(in);
+    if (command == kControlCommand && (ioctl_flags & FUSE_IOCTL_DIR) != 0)
+        return control_request(req, ino, info->fh, {bytes, in_bytes});
     s.run_at(req, "ioctl", {ino}, [=, &s, given = Bytes(bytes, bytes + in_bytes)](RequestPtr r) {
         auto answer = done_with<client::Attr>(r, [=](Request& q, const client::Attr& attr) {
             uint32_t flags = attr.flags & InodeFlags::kOfChattr;
@@ -152,6 +169,10 @@ void set_xattr(
         {ino},
         [=, &s, name = std::string(name), value = Bytes(bytes, bytes + size)](RequestPtr r) {
             if (is_refused_acl(s, name)) return r->error(Status(Errc::opnotsupp));
+            if (name == kWriteCheckAttribute && s.control()) {
+                s.control()->write_checked(*r, s.inode(ino));
+                return r->ok();
+            }
             const std::optional<bool> keeps = r->facts().keeps_setgid;
             auto caller = name == kAclName && !keeps ? with_groups(*r) : r->caller();
             caller.keeps_setgid = name == kAclName && keeps == true && !caller.is_squashed;

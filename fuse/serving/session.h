@@ -40,6 +40,7 @@
 namespace lumeofs::fusefs {
 
 class BulkCopies;
+class ControlChannel;
 
 class Session {
 public:
@@ -91,6 +92,7 @@ public:
     void release(client::HandleId handle);                                 // a file or directory
     client::CrashLedger* ledger() { return ledger_.get(); }  // null: no restart after a crash
     void record(const Request& request);                     // in it, just before the answer
+    ControlChannel* control() { return control_.get(); }     // null unless it is serving
     LiveUpgrade& upgrade() { return upgrade_; }
     SecondTries& second_tries() { return second_tries_; }
     StaleRetries& stale_retries() { return stale_retries_; }
@@ -143,13 +145,15 @@ public:
     }
     // Runs `then` once `request->call` is set.
     void with_call(const RequestPtr& request, Task then);
+    Task after_earlier(Task done);  // requests that the kernel has made by then go first
     // The kernel is to ask again. It waits for no lock of a directory for this.
     void forget_attributes(InodeId node);
 
     // Shared mappings need pages, or a kernel that gives them to files with direct_io too.
     bool maps_direct() const { return init_flags_.maps_direct(); }
     bool maps_ids() const { return init_flags_.maps_ids(); }
-    const RawFacts& raw() const { return raw_; }  // of the request that is being dispatched
+    const RawFacts& raw() const { return raw_; }     // of the request that is being dispatched
+    View dispatched() const { return dispatched_; }  // its bytes
     const MountOptions& options() const { return options_; }
     // The data of the write that is being dispatched, without a copy where it is large.
     Buffer take_write_data(const fuse_bufvec& data);
@@ -182,7 +186,6 @@ private:
     void lead_second_try(const RequestPtr& request, InodeId directory, Task then);
     void go_on(const Request& request, const Task& step);
     void receive();
-    Task after_earlier(Task done);  // requests that the kernel has made by then go first
     void prepare_buffer();
     bool receive_one();
     void end();
@@ -219,6 +222,7 @@ private:
     bool serving_ = false;
     bool root_is_gone_ = false;
     std::unique_ptr<Telling> telling_;
+    std::unique_ptr<ControlChannel> control_;
     std::atomic<bool> stopping_{false};
     std::mutex end_mutex_;  // guards ended_
     std::condition_variable end_changed_;
