@@ -11,10 +11,10 @@ lumeo_cluster_test(containers_campaign 900 LONG system tests/system/containers/r
     campaign posix hidepid)
 lumeo_cluster_test(disks 35 tests/system/disks/run)
 lumeo_cluster_test(disks_released_data 20 tests/system/disks/released_data)
-lumeo_cluster_test(firsthour 110 tests/system/firsthour/run old_data_is_filled_up units
+lumeo_cluster_test(firsthour 130 tests/system/firsthour/run old_data_is_filled_up units
     daemons_renew_their_keys_and_no_others timers_logs_and_manual only_the_command_upgrades
-    no_secret_leaks)
-lumeo_cluster_test(firsthour_long 190 LONG system tests/system/firsthour/run)
+    no_secret_leaks one_reboot_and_one_power_off)
+lumeo_cluster_test(firsthour_long 480 LONG system tests/system/firsthour/run)
 lumeo_cluster_test(http 45 tests/system/http/run --mebibytes 128 --rest 0.2)
 lumeo_cluster_test(http_long 65 LONG system tests/system/http/run)
 lumeo_cluster_test(input 10 tests/system/input/run)
@@ -35,12 +35,14 @@ lumeo_cluster_test(platform 30 ${PYTEST} tests/system/platform)
 lumeo_cluster_test(sharing 40 tests/system/sharing/run --count 20 --kill-every 0.3 --processes 4)
 lumeo_cluster_test(sharing_long 190 LONG system tests/system/sharing/run)
 lumeo_cluster_test(shipped 50 tests/system/shipped/run)
+lumeo_cluster_test(users 20 tests/system/users/run)
 lumeo_cluster_test(vip 50 tests/system/vip/run)
 lumeo_cluster_test(volumes 100 tests/system/volumes/run --rate 6 --only operation)
 lumeo_cluster_test(volumes_recovery 55 tests/system/volumes/run --rate 12 --only recovery)
 lumeo_cluster_test(volumes_long 135 LONG system tests/system/volumes/run)
+lumeo_cluster_test(bundle 10 tests/system/bundle/run)
 lumeo_cluster_test(web 50 tests/system/web/run --one-look
-    other_hosts_need_a_token without_a_leader it_stays_at_home)
+    administration_is_shown other_hosts_need_a_token without_a_leader it_stays_at_home)
 lumeo_cluster_test(web_long 115 LONG system tests/system/web/run)
 lumeo_test(docs style NEEDS programs COMMAND tests/system/docs/run)
 

@@ -12,9 +12,14 @@ EXPORTERS = {
     ("common", "Metrics"): "Every server",
     ("metad", "metrics"): "Every metad",
     ("metad", "add_cluster_metrics"): "The leader",
+    ("metad", "add_expiry_metrics"): "The leader",
     ("metad", "add_mirror_metrics"): "The leader",
     ("metad", "add_tree_metrics"): "The leader",
     ("metad", "add_writer_metrics"): "The leader",
+    ("metad", "add_space_metrics"): "The leader",
+    ("metad", "add_owner_metrics"): "The leader",
+    ("metad", "add_client_metrics"): "The leader",
+    ("chunkd", "add_disk_metrics"): "Every chunkd",
     ("chunkd", "metrics"): "Every chunkd",
 }
 STRING = r'"(?:[^"\\\n]|\\.)*"'
