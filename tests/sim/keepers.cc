@@ -126,7 +126,7 @@ private:
     client::HandleId file_ = 0;
 };
 
-// It makes some files, and removes the first while they are young.
+// It makes some files, and removes the first while they are young, if the format keeps those.
 class Trasher : public Keeper {
 public:
     Trasher(Cluster& cluster, size_t client, Prng random, Kept& kept)
@@ -139,7 +139,10 @@ private:
     void round() override {
         close(file_);
         if (made_ < kFiles) return make_file();
-        if (next_ == kFiles || (next_ >= kYoungFiles && loop_.now() < old_from_))
+        metad::MetadServer* leader = cluster_.leader();
+        const bool may_be_young = next_ < kYoungFiles && leader != nullptr &&
+                                  leader->state().format().has(Feature::trash_keeps_young);
+        if (next_ == kFiles || (!may_be_young && loop_.now() < old_from_))
             return soon(4 * kSecond, [this] { begin(); });
         const std::string name = std::to_string(next_++);
         const auto found = [=, this](const Result<Attr>& attr) {
@@ -324,6 +327,7 @@ void Keepers::tick() {
         }
     }
     watch_quota();
+    kept_.deploys.forget_lapsed(cluster_);
 }
 
 void Keepers::start_programs(size_t client) {
@@ -342,6 +346,8 @@ void Keepers::start_programs(size_t client) {
         add(shared_.quotas, filler, kept_);
         const auto trasher = [](auto&&... all) { return std::make_unique<Trasher>(all...); };
         add(shared_.trash, trasher, kept_);
+        add(shared_.launchers, make_launcher, kept_);
+        add(shared_.uploaders, make_uploader, kept_);
         const client::Deferred mode = mount_mode(seed_, cluster_.client(client).id);
         for (const auto make : {make_claimer, make_publisher, make_overwriter})
             add(
