@@ -37,6 +37,8 @@ struct Opens {
     bool registered = false;  // the leader knows us as an opener
     bool registered_writer = false;
     bool registered_executor = false;
+    // The leases have lapsed since, so the leader may have admitted a rival use (F7).
+    bool writer_lapsed = false, executor_lapsed = false;
     bool maybe_closed = false;  // since the last write; the kernel tells of the last close late
     bool keeps_locks = false;   // of handles from before the file was taken from us
     // Closed here, but the leader is told only after a while: it may be opened again, and many are

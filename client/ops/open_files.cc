@@ -103,8 +103,10 @@ void OpenFiles::make_known(const InodePtr& inode, uint32_t flags, StatusDone don
         // One that was only not yet released is opened anew if it has no lease: it may get one.
         const bool usable = opens.handles > 0 || inode->lease.writes() ||
                             (inode->lease.held() && meta_.lease_valid());
-        const bool known = opens.registered && usable && (!writer || opens.registered_writer) &&
-                           (!executes || opens.registered_executor) && !inode->lacks_data();
+        const bool known = opens.registered && usable &&
+                           (!writer || (opens.registered_writer && !opens.writer_lapsed)) &&
+                           (!executes || (opens.registered_executor && !opens.executor_lapsed)) &&
+                           !inode->lacks_data();
         if (inode->lost || known) {
             done(inode->lost ? Status(Errc::no_session, "the session was ended") : ok_status());
             return opens.answered();
@@ -120,6 +122,8 @@ void OpenFiles::make_known(const InodePtr& inode, uint32_t flags, StatusDone don
                 inode->opens.registered = true;
                 inode->opens.registered_writer |= writer;
                 inode->opens.registered_executor |= executes;
+                inode->opens.writer_lapsed &= !writer;
+                inode->opens.executor_lapsed &= !executes;
                 inode->opens.cacheable = answer.reply.cacheable;
                 leases_.take(inode, times, answer.reply);
                 locks_.opened(inode->ino, answer.reply);

@@ -42,10 +42,42 @@ TEST_CASE_FIXTURE(Deployment, "a running program costs no request when it is sta
     CHECK(writer.open(ino, 1).code() == Errc::txtbsy);
 }
 
+TEST_CASE_FIXTURE(Deployment,
+                  "mounts that turn from running programs to writing, or back, do not conflict") {
+    for (TestClient* client : {&runner, &writer}) REQUIRE(client->open(ino, 0).is_ok());
+    for (const uint32_t flags : {OpenMode::kExecute, 1U, OpenMode::kExecute}) {
+        CAPTURE(flags);
+        const auto open_on = [&](TestClient& client) {
+            return begin<Opened>(
+                [&](const Done<Opened>& done) { client.vfs->open({}, ino, flags, done); });
+        };
+        const auto one = open_on(runner), other = open_on(writer);
+        REQUIRE(cluster.run_until([&] { return one->has_value() && other->has_value(); }, kSecond));
+        REQUIRE(one->value().is_ok());
+        REQUIRE(other->value().is_ok());
+        REQUIRE(runner.close(one->value()->handle).is_ok());
+        REQUIRE(writer.close(other->value()->handle).is_ok());
+    }
+}
+
 TEST_CASE_FIXTURE(Deployment, "a running program on a dead host blocks nobody") {
     REQUIRE(run().is_ok());
     runner.cut_off();
     CHECK(writer.open(ino, 1).is_ok());
+}
+
+TEST_CASE_FIXTURE(Deployment, "a running program or a writer is reported anew after an outage") {
+    uint32_t own = OpenMode::kExecute, rival = 1;
+    SUBCASE("the program's host returns") {}
+    SUBCASE("the writer's host returns") { std::swap(own, rival); }
+    REQUIRE(runner.open(ino, 0).is_ok());
+    const HandleId before = runner.open(ino, own)->handle;
+    runner.cut_off();
+    REQUIRE(writer.open(ino, rival).is_ok());
+    runner.join_again();
+    REQUIRE(cluster.run_until([&] { return runner.vfs->status().lease_valid; }));
+    REQUIRE(runner.close(before).is_ok());
+    CHECK(runner.open(ino, own).code() == Errc::txtbsy);
 }
 
 TEST_CASE_FIXTURE(Deployment, "a running program and a writer that race have one winner") {
