@@ -6,6 +6,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <atomic>
+#include <memory>
+
+#include "fuse/callers/process_probe.h"
+
 namespace lumeofs::fusefs {
 
 TEST_CASE("a program that runs is not dying; of one that is gone nothing is known") {
@@ -47,6 +52,20 @@ TEST_CASE("questions that the loop asks about any process open no file that an e
         command_of(pid);
     }));
     close(events);
+}
+
+TEST_CASE("a probe of a process that waits for the asker is repeated") {
+    struct Shared {
+        std::atomic<bool> has_begun = false, may_end = false;
+    };
+    const auto shared = std::make_shared<Shared>();
+    CHECK(probe_process([shared] {
+        if (shared->has_begun.exchange(true)) return true;
+        shared->may_end.wait(false);
+        return false;
+    }));
+    shared->may_end = true;
+    shared->may_end.notify_all();
 }
 
 TEST_CASE("only calls that are known to keep no directory pass through one") {
