@@ -60,9 +60,14 @@ ExportRules read_exports(JsonConfig& json) {
     for (JsonConfig& line : json.sections("exports")) {
         ExportRule& rule = rules.emplace_back(ExportRule{line.required_text("network")});
         if (!Network::parse(rule.network)) line.refuse("network", Network::kExpected);
-        const auto path = normal_export_path(line.text("path", "/"));
-        if (!path) line.refuse("path", kExportPathExpected);
-        rule.path = path.value_or("/");
+        // Kept as written: normalizing it could export more than release 0.2.0 did.
+        rule.path = line.text("path", "/");
+        if (!rule.path.starts_with('/')) line.refuse("path", "an absolute path");
+        if (const std::string names = rule.path + "/";
+            names.find("/./") != std::string::npos || names.find("/../") != std::string::npos)
+            LFS_LOG(warn,
+                    "the export rule for {} admits nobody: remove . and .. from its path",
+                    rule.network);
         rule.volume = line.text("volume", "");
         rule.read_only = line.choice("access", "rw", {"rw", "ro"}) == "ro";
         rule.squash = squash_named(line.choice("squash", "root", {"none", "root", "all"}));

@@ -26,13 +26,31 @@ Result<ExportRule> requested_rule(const ApiRequest& request) {
         network, *path, given["ro"].flag(), squash_named(squash), given["volume"].text()};
 }
 
+// What a mount loses when its rule changes, or "". Its key, if any, may restrict it already.
+std::string export_loss(const ExportRule* was, const ExportRule* next, const wire::ExportT* key) {
+    if (!next) return "match no rule";
+    if (next->path != "/" && !(was && was->path == next->path))
+        return "be confined to " + next->path;
+    if ((was && was->read_only) || (key && key->read_only)) return "";
+    if (next->read_only) return "become read-only";
+    const wire::Squash before = was ? was->squash : wire::Squash::nobody;
+    if (next->squash == before || before == wire::Squash::everybody) return "";
+    if (next->squash == wire::Squash::everybody) return "have all its users squashed";
+    const bool loses_root = next->squash == wire::Squash::root && !(key && key->ids);
+    return loses_root ? "lose root access (--squash none keeps it)" : "";
+}
+
 // "" if the change needs no confirmation.
 std::string risk_of_exports(Leader& leader, const ExportRules& rules, const AllClients& clients) {
     const ExportRules& before = *leader.settings.exports;
     if (rules.empty()) return before.empty() ? "" : "without any rule, every address may mount";
     std::set<std::string> exempt;
-    for (const auto& [id, key] : leader.state.credentials()) {
-        if (Role{key.role} == Role::admin && !leader.passes.has_ended(id)) exempt.insert(key.name);
+    std::map<std::string, const wire::ExportT*> key_exports;
+    const auto& keys = leader.state.credentials();
+    for (const auto& [id, key] : keys) {
+        if (leader.passes.has_ended(id)) continue;
+        if (Role{key.role} == Role::admin) exempt.insert(key.name);
+        key_exports[key.name] = key.exported.get();
     }
     for (const Json& client : clients.items) {
         const std::string address = client["address"].text(), volume = client["volume"].text();
@@ -40,12 +58,13 @@ std::string risk_of_exports(Leader& leader, const ExportRules& rules, const AllC
         const ExportRule* was = matching_rule(before, address, volume);
         const ExportRule* next = matching_rule(rules, address, volume);
         if (!was && !before.empty()) continue;
-        if (next && (next->path == "/" || (was && was->path == next->path))) continue;
+        const std::string loss = export_loss(was, next, key_exports[client["key"].text()]);
+        if (loss.empty()) continue;
         return fmt::format("the mount {}:{} at {} would {}, and could lose unsynced changes",
                            client["host"].text(),
                            client["mount"].text(),
                            host_of(address),
-                           next ? "be confined to " + next->path : "match no rule");
+                           loss);
     }
     if (clients.silent_volumes.empty()) return "";
     return "the mounts of the volume " + clients.silent_volumes[0].text() + " cannot be checked";

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "common/base/network.h"
+#include "common/base/planted_bug.h"
 #include "common/base/words.h"
 
 namespace lumeofs::metad {
@@ -118,6 +119,7 @@ void put_rule(ExportRules& rules, const ExportRule& rule) {
 }
 
 ExportRules rules_in_force(const record::ExportTable& table, NodeId self, const ExportRules& file) {
+    if (planted_bug("metad.stored_exports_ignored")) return file;
     if (table.by_command || file.empty()) return table.rules;
     const auto known = std::ranges::find(table.files, self, &KnownExportFile::metad);
     const bool is_edited = known != table.files.end() && known->digest != digest_of(file);

@@ -85,7 +85,8 @@ TEST_CASE_FIXTURE(ThreeFiles,
                   "export rules: commands reach running mounts and override the files") {
     reload(0, kNearby);
     const auto client = mount(key);
-    REQUIRE(order({"PUT", "/exports", {{"network", "10.0.0.0/16"}, {"ro", true}}}).is_ok());
+    REQUIRE(order({"PUT", "/exports", {{"network", "10.0.0.0/16"}, {"ro", true}, {"anyway", true}}})
+                .is_ok());
     run_for(20 * kSecond);
     CHECK(client->create("a").code() == Errc::rofs);
     CHECK(reports("CONFIG_OVERRIDDEN"));
@@ -96,6 +97,22 @@ TEST_CASE_FIXTURE(ThreeFiles,
     REQUIRE(order({"POST", "/exports/reset"}).json["items"].items().size() == 1);
     run_for(3 * kBeat);
     CHECK(client->create("a").is_ok());
+}
+
+TEST_CASE_FIXTURE(ThreeFiles, "export rules: taking rights from a mount needs confirmation") {
+    const auto put = [this](Json rule) {
+        return order({"PUT", "/exports", rule.set("network", "10.0.0.0/8")}).status;
+    };
+    const auto reader = mount(token({{"name", "reader"}, {"ro", true}}));
+    CHECK(put({{"ro", true}}) == 200);
+    CHECK(put({{"squash", "none"}}) == 200);
+    const auto squashed = mount(token({{"name", "squashed"}}));
+    CHECK(put({{"ro", true}}) == 409);
+    CHECK(put({{"squash", "all"}}) == 409);
+    CHECK(put({{"squash", "root"}}) == 200);
+    CHECK(put({{"squash", "none"}}) == 200);
+    const auto root = mount(key);
+    CHECK(put({{"squash", "root"}}) == 409);
 }
 
 TEST_CASE_FIXTURE(ThreeFiles, "export rules: invalid and risky changes are refused") {
@@ -111,6 +128,29 @@ TEST_CASE_FIXTURE(ThreeFiles, "export rules: invalid and risky changes are refus
     CHECK(order({"DELETE", "/exports", {{"network", "192.168.0.0/16"}}}).status == 409);
     CHECK(order({"POST", "/exports/reset"}).status == 409);
     CHECK(!admits_under(1));
+}
+
+TEST_CASE("export rules: without authentication, no command overrides the files") {
+    Cluster open(1, 3);
+    open.run_for(10 * kSecond);
+    open.servers().metad(open.leader()).metad->set_exports(kElsewhere);
+    CHECK(open.admin({"PUT", "/exports", {{"network", "10.0.0.0/8"}}}, open.leader()).status ==
+          403);
+}
+
+TEST_CASE("export rules: the file of a replaced host is no edit, except after a restore") {
+    const NodeId one{1}, two{2};
+    const auto table = metad::follow_files({}, {{one, "a", kElsewhere}, {two, "b", kElsewhere}});
+    const auto replaced = metad::follow_files(table, {{one, "a", kElsewhere}, {two, "c", kNearby}});
+    CHECK((metad::rules_in_force(replaced, two, kNearby) == kElsewhere));
+    CHECK((metad::follow_files(table, {{one, "d", kNearby}}).rules == kNearby));
+}
+
+TEST_CASE("export rules: a narrower network goes before a wider one with a subtree") {
+    ExportRules rules = {{"10.1.7.9", "/home"}, {"10.1.0.0/16", "/home"}};
+    metad::put_rule(rules, {"10.1.7.0/24", "/", true});
+    CHECK(metad::matching_rule(rules, "10.1.7.1:1", "default")->read_only);
+    CHECK(!metad::matching_rule(rules, "10.1.7.9:1", "default")->read_only);
 }
 
 TEST_CASE("export rules: format 2 reports a difference, and gives them to a new metad") {
