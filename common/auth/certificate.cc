@@ -252,15 +252,21 @@ bool is_valid_for(const Certificate& certificate, const std::string& host) {
 }
 
 Nanos expiry_of(const Certificate& certificate) {
-    const OwnedX509 first = x509_in(certificate.certificate);
-    return first ? nanos_of(X509_get0_notAfter(first.get())) : kSecond;
+    const OwnedBio chain = reader_of(certificate.certificate);
+    std::optional<Nanos> earliest;
+    while (const OwnedX509 one{PEM_read_bio_X509(chain.get(), nullptr, no_passphrase, nullptr),
+                               X509_free})
+        earliest = std::min(earliest.value_or(INT64_MAX), nanos_of(X509_get0_notAfter(one.get())));
+    ERR_clear_error();  // the end of the text
+    return earliest.value_or(kSecond);
 }
 
 Status check_not_expired(const Certificate& certificate) {
     const OwnedX509 first = x509_in(certificate.certificate);
     if (!first) return bad_certificate("there is no certificate in PEM format");
     if (X509_cmp_current_time(X509_get0_notAfter(first.get())) <= 0)
-        return bad_certificate("the certificate expired on " + date_text(expiry_of(certificate)));
+        return bad_certificate("the certificate expired on " +
+                               date_text(nanos_of(X509_get0_notAfter(first.get()))));
     return ok_status();
 }
 

@@ -38,8 +38,9 @@ Result<Certificate> parse_certificate(const std::string& certificate, const std:
 Result<Certificate> read_certificate(const std::string& certificate_file,
                                      const std::string& key_file);
 bool is_valid_for(const Certificate& certificate, const std::string& host);
-// Both are about the first certificate of a chain.
+// The earliest of the chain.
 Nanos expiry_of(const Certificate& certificate);  // wall clock; never 0
+// Only the first of the chain: a client may have another path to its authority.
 Status check_not_expired(const Certificate& certificate);
 
 // Whether a daemon could start with these files. Each argument may be empty.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/cluster_time.h"
+#include "common/base/planted_bug.h"
 #include "common/base/words.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
@@ -191,6 +192,7 @@ bool Leader::is_in_maintenance(NodeId id) const {
 bool Leader::is_stopped() const { return record::ClusterStop::load(records()).has_value(); }
 
 Status Leader::check_not_stopped(SessionId session, InodeId ino) const {
+    if (planted_bug("metad.stopped_grants_leases")) return {};
     if (!is_stopped() || leases.held(session, ino) == Lease::write) return {};
     return {Errc::unavailable, "the cluster is stopped until `lumeofs cluster start`"};
 }

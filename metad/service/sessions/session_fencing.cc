@@ -87,7 +87,9 @@ void SessionFencing::lapse(SessionId id) {
     LFS_LOG(warn, "session {} is not there: others go on without it", id.value);
     leader_.sessions.at(id).lapse = Lapse::wanted;
     leader_.sessions.at(id).attached = false;
-    leader_.sessions.at(id).outage.was_writing |= !written_by(id).empty();
+    // In an empty volume, which may become a mirror, pending names are under the root's lease.
+    leader_.sessions.at(id).outage.was_writing |=
+        !written_by(id).empty() || leader_.leases.held(id, kRootInode) == Lease::write;
     wire::ApplyLapseT command;
     command.session = id.value;
     wire::CommandOpUnion op;

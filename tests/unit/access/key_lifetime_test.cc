@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Keys that expire, are extended or replaced, or outlive their servers.
+#include "common/auth/certificate.h"
 #include "metad/namespace/records/cluster.h"
 #include "metad/service/metad_service.h"
+#include "metad/service/sessions/session_service.h"
 #include "tests/unit/access/fixture.h"
 
 namespace lumeofs::client_test {
@@ -58,8 +60,10 @@ TEST_CASE("key lifetime: a session moves only between a key and its replacement"
     CHECK(attach(after) == Errc::ok);
     CHECK(attach(before) == Errc::ok);
     CHECK(attach(after) == Errc::ok);
-    c.change_leader();
+    SUBCASE("the old key is still connected") {}
+    SUBCASE("after a failover") { c.change_leader(); }
     REQUIRE(c.order({"DELETE", "/tokens/web.old"}).is_ok());
+    CHECK(errc_of(before.tell(wire::CloseSessionT())) != Errc::ok);
     CHECK(attach(after) == Errc::ok);
     CHECK(attach(before) == Errc::acces);
     REQUIRE(c.order({"DELETE", "/tokens/web"}).is_ok());
@@ -98,6 +102,41 @@ TEST_CASE("key lifetime: a dormant client that may have changes blocks the retir
     CHECK(mentions(c.order({"POST", "/keys/retire"}).error_text(), "client evict " + id));
     REQUIRE(c.order({"DELETE", "/sessions/" + id}).is_ok());
     CHECK(c.order({"POST", "/keys/retire"}).is_ok());
+}
+
+TEST_CASE("key lifetime: a chain of certificates expires with its earliest member") {
+    const auth::Token key = Locked().token({{"name", "any"}});
+    const auth::Certificate authority = *auth::derive_authority(key);
+    const auth::Certificate soon = *auth::issue_certificate(authority, {"a"}, 2);
+    auth::Certificate chain = *auth::issue_certificate(authority, {"b"}, 90);
+    REQUIRE(auth::expiry_of(chain) > auth::expiry_of(soon));
+    chain.certificate += chain.key + soon.certificate + authority.certificate;
+    CHECK(auth::expiry_of(chain) == auth::expiry_of(soon));
+}
+
+TEST_CASE("a dormant client with names pending in an empty volume is not ended for a mirror") {
+    Locked c;
+    ClientOptions options;
+    options.deferred = [] { return Deferred{.names = true, .sole_writer = true}; };
+    const auto off = c.mount(c.token({{"name", "web"}, {"root", true}}), options);
+    const auto mkdir = [&] {
+        return off->wait<Attr>(
+            [&](Done<Attr> done) { off->vfs->mkdir(off->caller, kRootInode, "d", 0700, done); });
+    };
+    for (int i = 0; i < 20; ++i) {  // this earns the lease of the root
+        REQUIRE(mkdir().is_ok());
+        REQUIRE(off->status([&](auto done) { off->vfs->rmdir(off->caller, kRootInode, "d", done); })
+                    .is_ok());
+    }
+    c.run_for(200 * kMillisecond);
+    off->cut_off();
+    REQUIRE(mkdir().is_ok());
+    const SessionId id{off->vfs->status().session};
+    c.run_for(kSessionTimeout + 10 * kSecond);
+    const metad::LeaderParts parts = *c.leading().service().leadership();
+    REQUIRE(parts.leader.state.totals().inodes == 1);
+    CHECK(parts.sessions.dormant().end_if_dormant(*parts.leader.state.session(id), "").code() ==
+          Errc::notempty);
 }
 
 TEST_CASE("key lifetime: removed servers are reported until their keys have ended") {

@@ -25,6 +25,8 @@ TEST_CASE("host plan: only the keys of that host are revoked") {
     };
     CHECK(revoked("a", {}) == "0");
     CHECK(revoked("a", {"web"}) == "02");
+    cluster.tokens.push_back({{"id", 3}, {"name", "datanode-1"}, {"state", "removed"}});
+    CHECK(revoked("a", {"datanode-1"}) == "03");
     CHECK(revoked("a", {"wbe"}) == "refused");
     CHECK(revoked("b", {"web"}) == "refused");
     cluster.former_metads.push_back({{"id", "master-1"}, {"host", "lost"}, {"generation", 1}});
