@@ -105,9 +105,13 @@ void list_own_mounts(Office& at, const ApiRequest&, const ApiDone& done) {
     }
     std::vector<Json> unflushed = active;
     if (is_stopped) {
-        for (const WriterFacts::Client& client : at.jobs.writers.facts().dormant_writers) {
-            if (unflushed.size() < kMountsNamed)
-                unflushed.emplace_back(client.name + " (unreachable)");
+        // After an election, the leader cannot tell whether an absent client was writing.
+        const WriterFacts writers = at.jobs.writers.facts();
+        for (const auto* clients : {&writers.dormant_writers, &writers.dormant_unknown}) {
+            for (const WriterFacts::Client& client : *clients) {
+                if (unflushed.size() < kMountsNamed)
+                    unflushed.emplace_back(client.name + " (unreachable)");
+            }
         }
     }
     done({200, {{"stopped", is_stopped}, {"active", active}, {"unflushed", unflushed}}});

@@ -101,6 +101,7 @@ TEST_CASE("shutdown: a stopped cluster has all writes, and takes no more until i
         for (size_t i = 0; i < 2; ++i) site.start_chunkd(i);
         site.run_for(45 * kSecond);
         CHECK(site.reports("CLUSTER_STOPPED"));
+        CHECK(!site.get("/cluster/status")["can_write"].flag());
         CHECK(site.get("/nodes/chunkd-13")["state"].text() == "maintenance");
         const auto reader = site.mount(volume);
         for (const InodeId ino : {closed, file.attr.ino})
@@ -124,6 +125,8 @@ TEST_CASE("shutdown: a stop is incomplete while a writer is unreachable") {
     REQUIRE(writer->write(file.handle, 0, pattern(1, 100'000)).is_ok());
     site.run_for(2 * kBeat);
     writer->cut_off();
+    SUBCASE("under the same leader") {}
+    SUBCASE("after a failover") { site.change_leader(); }
     site.set_stopped(true);
     for (int minutes = 0; minutes < 2; ++minutes)
         CHECK(!site.eventually([&] { return site.is_drained(); }));
