@@ -37,6 +37,7 @@ TEST_CASE("clone: a replacement is whole or marked after each command") {
     const uint64_t huge = m.big_file(kRoot, "huge", 300 * kChunkSize + 5);
     const auto replace = [&](uint64_t from, uint64_t offset) {
         wire::CloneT op = clone_of(from, to, offset);
+        op.to_offset = m.attr(to).truncate_generation;
         op.replaces = true;
         op.length = 0;
         return m.mutate(op);
@@ -69,6 +70,27 @@ TEST_CASE("clone: a replacement is whole or marked after each command") {
     m.caller.check = true;
     m.caller.uid = 5;
     CHECK_ERRC(replace(huge, 0), acces);
+}
+
+TEST_CASE("clone: of two interleaved replacements, only the later one continues") {
+    Cluster m;
+    wire::ApplyDirectiveT raise;
+    raise.kind = wire::DirectiveKind::format;
+    raise.amount = first_format_with(Feature::content_replacement);
+    REQUIRE(m.command(raise).errc == 0);
+    const uint64_t to = m.file(kRoot, "to");
+    const auto begin = [&](const char* name) {
+        wire::CloneT op = clone_of(m.big_file(kRoot, name, 300 * kChunkSize), to, 0);
+        op.replaces = true;
+        const wire::MetaReplyT reply = m.mutate(op);
+        REQUIRE(reply.changes > 0);
+        op.from_offset = reply.changes;
+        op.to_offset = reply.attr->truncate_generation;
+        return op;
+    };
+    const wire::CloneT earlier = begin("earlier"), later = begin("later");
+    CHECK_ERRC(m.mutate(earlier), stale);
+    CHECK(m.mutate(later).errc == 0);
 }
 
 TEST_CASE("clone: what cannot be shared is refused, and changes nothing") {
