@@ -139,7 +139,7 @@ void StateTransfer::resume(const wire::SavedClientT& state) {
         } else {
             inode->opens.registered = true;
             inode->opens.registered_writer = inode->opens.writers > 0;
-            inode->opens.registered_executor = inode->opens.executors > 0;
+            inode->opens.execution.registered = inode->opens.execution.handles > 0;
             inode->opens.keeps_locks = inode->opens.handles == 0;
         }
     }
@@ -226,8 +226,14 @@ void StateTransfer::reopen(const InodePtr& inode, Nanos alive_at) {
                 how);
         leases.abandon(inode->ino);
     };
-    const auto check = [=](const Status&, const Task& end) {
-        if (inode->held->attr.ctime_ns > alive_at && !planted_bug("client.restart_ignores_writers"))
+    // The ledger gives attributes only to a file with pages. The ctime also covers cluster formats
+    // without data versions, but a clock that is ahead hides a change from it.
+    const auto check = [=, paged = inode->opens.attr](const Status&, const Task& end) {
+        const Attr& now = inode->held->attr;
+        const bool has_other_data = paged.mode != 0 && now.data_version != paged.data_version &&
+                                    !planted_bug("client.restart_trusts_ctime");
+        if ((has_other_data || now.ctime_ns > alive_at) &&
+            !planted_bug("client.restart_ignores_writers"))
             lose("changed by another client");
         end();
     };

@@ -232,6 +232,11 @@ void Leases::take(const InodePtr& inode, uint64_t times_given_back, const wire::
 }
 
 void Leases::on_time() {
+    for (const auto& [ino, inode] : inodes_.all()) {
+        if (planted_bug("client.use_survives_lapse")) break;
+        inode->opens.writer_lapsed = inode->opens.registered_writer;
+        inode->opens.execution.lapsed = inode->opens.execution.registered;
+    }
     const Inodes::Table inodes = inodes_.all();
     for (const auto& [ino, inode] : inodes) {
         flusher_.pump(inode);
@@ -404,7 +409,7 @@ std::vector<wire::OpenRecordT> Leases::declare() const {
         record.ino = ino.value;
         record.readers = inode->opens.registered ? 1 : 0;
         record.writers = inode->opens.registered_writer ? 1 : 0;
-        record.executes = inode->opens.registered_executor;
+        record.executes = inode->opens.execution.registered;
         record.lease = inode->lease.mode();
         inode->lease.span().put(&record);
         if (auto slot = meta_.slot_of(inode->release_request); slot && inode->lease.releasing()) {
@@ -515,6 +520,7 @@ void Leases::abandon(InodeId ino) {
     const InodePtr closed = inodes_.obtain(ino);
     closed->opens.registered = inode->opens.registered || inode->opens.asking;
     closed->opens.registered_writer = inode->opens.registered_writer;
+    closed->opens.writer_lapsed = inode->opens.writer_lapsed;
     closed->opens.keeps_locks = events_.has_locks(ino);
     events_.on_idle(closed);
 }

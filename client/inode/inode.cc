@@ -14,7 +14,7 @@ void Opens::count(const Handle& file) {
     ++handles;
     if (file.writer) ++writers;
     if (file.may_map()) ++mappers;
-    if (file.executes()) ++executors;
+    if (file.executes()) ++execution.handles;
     if (file.cached) ++cached;
     if (file.writer && !file.cached) ++past;
 }

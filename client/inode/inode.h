@@ -32,13 +32,18 @@ struct Opens {
     uint32_t past = 0;        // writers that go past the kernel's pages
     uint32_t cached = 0;      // handles that read through them
     uint32_t mappers = 0;     // handles whose mappings may be stored into: O_RDWR
-    uint32_t executors = 0;   // handles of running programs
     uint32_t pending = 0;     // operations that keep it in the table
     bool registered = false;  // the leader knows us as an opener
     bool registered_writer = false;
-    bool registered_executor = false;
     // The leases have lapsed since, so the leader may have admitted a rival use (F7).
-    bool writer_lapsed = false, executor_lapsed = false;
+    bool writer_lapsed = false;
+    // The same for running programs.
+    struct Execution {
+        uint32_t handles = 0;
+        bool registered = false;
+        bool lapsed = false;
+    };
+    Execution execution;
     bool maybe_closed = false;  // since the last write; the kernel tells of the last close late
     bool keeps_locks = false;   // of handles from before the file was taken from us
     // Closed here, but the leader is told only after a while: it may be opened again, and many are

@@ -72,7 +72,7 @@ void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Ope
 }
 
 void OpenFiles::reopen(const InodePtr& inode, const StatusDone& done) {
-    const bool writer = inode->opens.writers > 0, executes = inode->opens.executors > 0;
+    const bool writer = inode->opens.writers > 0, executes = inode->opens.execution.handles > 0;
     inode->opens.ask([=, this] {
         wire::OpenT op;
         op.ino = inode->ino.value;
@@ -85,7 +85,7 @@ void OpenFiles::reopen(const InodePtr& inode, const StatusDone& done) {
             if (answer.status.is_ok() && !inode->lost) {
                 inode->opens.registered = true;
                 inode->opens.registered_writer = writer;
-                inode->opens.registered_executor = executes;
+                inode->opens.execution.registered = executes;
                 leases_.take(inode, times, answer.reply);
                 locks_.opened(inode->ino, answer.reply);
             }
@@ -105,7 +105,7 @@ void OpenFiles::make_known(const InodePtr& inode, uint32_t flags, StatusDone don
                             (inode->lease.held() && meta_.lease_valid());
         const bool known = opens.registered && usable &&
                            (!writer || (opens.registered_writer && !opens.writer_lapsed)) &&
-                           (!executes || (opens.registered_executor && !opens.executor_lapsed)) &&
+                           (!executes || (opens.execution.registered && !opens.execution.lapsed)) &&
                            !inode->lacks_data();
         if (inode->lost || known) {
             done(inode->lost ? Status(Errc::no_session, "the session was ended") : ok_status());
@@ -121,9 +121,9 @@ void OpenFiles::make_known(const InodePtr& inode, uint32_t flags, StatusDone don
             if (answer.status.is_ok() && !inode->lost) {
                 inode->opens.registered = true;
                 inode->opens.registered_writer |= writer;
-                inode->opens.registered_executor |= executes;
+                inode->opens.execution.registered |= executes;
                 inode->opens.writer_lapsed &= !writer;
-                inode->opens.executor_lapsed &= !executes;
+                inode->opens.execution.lapsed &= !executes;
                 inode->opens.cacheable = answer.reply.cacheable;
                 leases_.take(inode, times, answer.reply);
                 locks_.opened(inode->ino, answer.reply);
@@ -308,7 +308,7 @@ void OpenFiles::release(HandleId id) {
     if (file->writer && --file->inode->opens.writers == 0) file->inode->opens.created = false;
     if (file->writer) file->inode->opens.was_appended = (file->flags & OpenMode::kAppend) != 0;
     if (file->may_map()) --file->inode->opens.mappers;
-    if (file->executes()) --file->inode->opens.executors;
+    if (file->executes()) --file->inode->opens.execution.handles;
     // The next open decides about the pages that the kernel keeps.
     KernelPages& pages = file->inode->pages;
     if (file->inode->opens.handles == 0 && pages.phase == KernelPages::Phase::open)
@@ -330,13 +330,13 @@ void OpenFiles::report_use(const wire::RecallT& question, bool has_waited) {
         const bool writing = question.kind == wire::RecallKind::writing;
         // An Open that is under way counts. Its result may depend on this answer, so do not wait.
         const uint32_t use = writing ? kOpenWrite : kOpenExecute;
-        answer.in_use =
-            (writing ? opens.writers : opens.executors) > 0 || (opens.asked_flags & use) == use;
+        answer.in_use = (writing ? opens.writers : opens.execution.handles) > 0 ||
+                        (opens.asked_flags & use) == use;
         if (answer.in_use && !has_waited) {
             loop_.after(kLastCloseLate, [this, question] { report_use(question, true); });
             return;
         }
-        (writing ? opens.registered_writer : opens.registered_executor) &= answer.in_use;
+        (writing ? opens.registered_writer : opens.execution.registered) &= answer.in_use;
     }
     inodes_.given_up(InodeId{question.ino});  // a create that is under way must open it again
     meta_.tell(answer);
@@ -375,7 +375,7 @@ void OpenFiles::close(const InodePtr& inode, bool may_linger) {
     inode->opens.ask([this, inode] {
         if (inode->lost) return inode->opens.answered();
         inode->opens.registered = inode->opens.registered_writer = false;
-        inode->opens.registered_executor = false;
+        inode->opens.execution.registered = false;
         inode->lease.closed();
         locks_.closed(inode->ino);
         to_release_.push_back(inode);

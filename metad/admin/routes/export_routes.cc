@@ -26,7 +26,7 @@ Result<ExportRule> requested_rule(const ApiRequest& request) {
         network, *path, given["ro"].flag(), squash_named(squash), given["volume"].text()};
 }
 
-// What a mount loses when its rule changes, or "". Its key, if any, may restrict it already.
+// The access that a mount loses when its rule changes, or "". Its key may restrict it already.
 std::string export_loss(const ExportRule* was, const ExportRule* next, const wire::ExportT* key) {
     if (!next) return "match no rule";
     if (next->path != "/" && !(was && was->path == next->path))
