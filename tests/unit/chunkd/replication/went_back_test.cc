@@ -155,7 +155,9 @@ TEST_CASE(
 TEST_CASE("what a disk forgets is filled again though nobody uses the chunk") {
     const std::pair<uint64_t, Nanos> cases[] = {
         {12, 0}, {11, 0}, {12, 20 * kSecond}, {11, 20 * kSecond}};
-    for (const auto& [node, later] : cases) {
+    for (const auto& forgotten : cases) {
+        const uint64_t node = forgotten.first;
+        const Nanos later = forgotten.second;
         INFO("forgotten by " << node << ", " << later / kSecond << " s after the write");
         Cluster c;
         c.metad.chunk(kX, {11, 12, 13});
