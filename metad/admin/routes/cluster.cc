@@ -51,7 +51,7 @@ Json health_json(const Report& report, Nanos wall) {
                      report.problems,
                      [](const Problem& one) { return one.kind->code == "VOLUME_DOWN"; })},
             {"can_write",
-             !facts.fenced_for &&
+             !facts.fenced_for && !facts.is_stopped &&
                  (problems.empty() || report.problems[0].kind->severity != Severity::critical)},
             {"problems", problems}};
 }
