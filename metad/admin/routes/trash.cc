@@ -210,6 +210,14 @@ void Work::restore_way(std::vector<Step> way, const std::optional<Place>& to) {
     add_entry(&op, entry, to.value_or(Place{entry.parent, entry.name}));
     carry_out(
         at, std::move(op), [=, this, self = shared_from_this()](const wire::MetaReplyT& reply) {
+            if (to && static_cast<Errc>(reply.errc) == Errc::exist) {
+                return done(
+                    api_error(Status(Errc::exist,
+                                     fmt::format("restoring {}: the target '{}' exists; --to takes "
+                                                 "a new path, including the name",
+                                                 path,
+                                                 to->name))));
+            }
             if (reply.errc != 0) return done(refusal(reply, "restoring " + path));
             ++count;
             cursor = last = entry.entry;

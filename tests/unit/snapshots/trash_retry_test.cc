@@ -19,6 +19,9 @@ TEST_CASE("trash: a prepared restore can be repeated") {
     std::string restored;
     SUBCASE("a file") { arguments = {{"path", restored = "/top/file"}}; }
     SUBCASE("a file, to another name") {
+        const ApiAnswer taken = t.cluster.admin(
+            {"POST", "/trash/restore", {{"path", "/top/file"}, {"to", "/top/dir"}}});
+        CHECK(taken.error_text().find("the target 'dir' exists") != std::string::npos);
         arguments = {{"path", "/top/file"}, {"to", restored = "/top/other"}};
     }
     SUBCASE("the last removal in a directory") {
