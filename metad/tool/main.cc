@@ -227,6 +227,7 @@ Status restore(const Given& given) {
         keys = later_keys(fs, image, config.data_dir, held[0]->scratch());
     }
     describe(image);
+    const Nanos restored_time = image.as_of;
     LFS_ASSIGN(const std::string aside, held[0]->refound(std::move(image), keys.rows));
     fmt::print("restored into {}\n", config.data_dir);
     tell_aside(aside);
@@ -239,6 +240,8 @@ Status restore(const Given& given) {
             "keys are as of {}: revoke again any that was revoked later (lumeofs token list)\n",
             date_text(keys.as_of));
     }
+    fmt::print("export rules are as of {}: repeat any later change (lumeofs export list)\n",
+               date_text(restored_time));
     for (const raft::Member& one : others)
         fmt::print("{} is expected at {}\n", metad_name(one.id), one.address);
     tell_next(metad_name(config.node_id),
