@@ -3,6 +3,8 @@
 
 #include <utility>
 
+#include "common/base/planted_bug.h"
+
 namespace lumeofs::client {
 namespace {
 
@@ -239,7 +241,8 @@ void Attributes::resize(const Caller& caller,
                 inode->void_data();
                 inode->learn(*answer.reply.attr);
                 inode->held->resized(answer.reply);
-                if (attrs.data_pending) inode->unwritten.mark = PendingMark::kept;
+                if (attrs.data_pending && !planted_bug("client.rewrite_unmarked"))
+                    inode->unwritten.mark = PendingMark::kept;
                 attr = inode->shown();
             }
             finish(std::move(attr));

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "tests/sim/commit_book.h"
+#include "tests/sim/deployers.h"
 #include "tests/sim/pollers.h"
 #include "tests/sim/stripers.h"
 #include "tests/sim/workload.h"
@@ -48,6 +49,7 @@ struct Kept {
     InodeId quota;                                     // its account, once both limits are set
     std::map<InodeId, std::set<size_t>> visitors;  // the clients that have asked about a directory
     CommitBook commits;
+    DeployBook deploys;
 };
 
 // Common steps.

@@ -73,6 +73,12 @@ constexpr PlantedBug kPlanted[] = {
     {"client.pending_file_opens", 0, 2, "only-publishers,-all"},
     {"client.removal_overtakes_data", 0, 1, "only-publishers,-all"},
     {"client.overwrite_unannounced", 0, 1, "only-publishers,-all"},
+    // Running programs, uploads, `cluster stop` and export rules.
+    {"metad.program_unprotected", 0, 1, "deployers,-all"},
+    {"client.use_survives_lapse", 0, 3, "deployers,client-sleeps,format-2,-all"},
+    {"client.rewrite_unmarked", 0, 1, "deployers,-all"},
+    {"metad.stopped_grants_leases", 0, 1, "deployers,maintenance,-all"},
+    {"metad.stored_exports_ignored", 0, 1, "deployers,maintenance,-all"},
     // Erasure coding.
     {"ns.job_is_unknown", 0, 5, "coding,kill,-all"},
     {"ns.stripe_id_reused", 0, 1, "coding,kill,-all"},

@@ -10,6 +10,7 @@
 #include "tests/sim/keepers.h"
 #include "tests/sim/lease_watch.h"
 #include "tests/sim/lockers.h"
+#include "tests/sim/maintainer.h"
 #include "tests/sim/namers.h"
 #include "tests/sim/promises.h"
 #include "tests/sim/restore.h"
@@ -57,13 +58,15 @@ public:
           cluster_(seed,
                    {.chunkds = Trouble::chunkds(seed, wishes),
                     .clients = clients(seed, wishes),
-                    .keys = wishes.forces("keys")}),
+                    // Only with keys do clients have addresses that export rules can match.
+                    .keys = wishes.forces("keys") || wishes.forces("maintenance")}),
           checkers_(cluster_),
           promises_(cluster_),
           lease_watch_(cluster_, promises_),
           lockers_(cluster_, seed),
           namers_(cluster_, shared_, seed),
           keepers_(cluster_, shared_, seed),
+          maintainer_(cluster_, seed),
           trouble_(cluster_, checkers_, seed, wishes, shared_, [this](Process& process) {
               client_died(process);
           }) {
@@ -124,6 +127,7 @@ private:
         if (shared_.lockers) lockers_.tick();
         if (shared_.namers) namers_.tick();
         keepers_.tick();
+        if (shared_.maintainer) maintainer_.tick();
         lease_watch_.tick(namers_.directories());
         if (++steps_ % kStepsOfOperator == 0) trouble_.operate();
         for (size_t client = 0; client < cluster_.clients(); ++client) {
@@ -170,6 +174,7 @@ private:
         lockers_.finish();
         namers_.finish();
         keepers_.finish();
+        maintainer_.finish();
         const Nanos finish_by = cluster_.world.now() + kFinishBound;
         while (good() && !all_finished()) {
             if (cluster_.world.now() > finish_by) return cluster_.fail("not live: " + unfinished());
@@ -197,13 +202,14 @@ private:
 
     bool all_finished() const {
         return lockers_.unfinished().empty() && namers_.unfinished().empty() &&
-               keepers_.unfinished().empty() &&
+               keepers_.unfinished().empty() && maintainer_.unfinished().empty() &&
                std::all_of(
                    actors_.begin(), actors_.end(), [](const auto& a) { return a->finished(); });
     }
 
     std::string unfinished() {
-        std::string text = lockers_.unfinished() + namers_.unfinished() + keepers_.unfinished();
+        std::string text = lockers_.unfinished() + namers_.unfinished() + keepers_.unfinished() +
+                           maintainer_.unfinished();
         for (const auto& actor : actors_) {
             if (!actor->finished()) text += actor->state() + "; ";
         }
@@ -229,6 +235,7 @@ private:
     Shared shared_;
     Namers namers_;
     Keepers keepers_;
+    Maintainer maintainer_;
     Trouble trouble_;
     std::vector<std::unique_ptr<Actor>> actors_;
     std::vector<bool> going_;

@@ -120,6 +120,8 @@ private:
     void only_keepers();
     void publishers();
     void only_publishers();
+    void deployers();
+    void maintenance();
     void lockers();
     void only_lockers();
     void namers();

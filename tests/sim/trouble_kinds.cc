@@ -25,6 +25,8 @@ std::vector<Trouble::Row> Trouble::with_programs(std::vector<Row> faults) {
         {"only-keepers", kAlone, true, &Trouble::only_keepers, 0},
         {"publishers", 6, true, &Trouble::publishers, 0},
         {"only-publishers", kAlone, true, &Trouble::only_publishers, 0},
+        {"deployers", kAlone, true, &Trouble::deployers, 0},
+        {"maintenance", kAlone, true, &Trouble::maintenance, 0},
         {"format-2", kAlone, true, nullptr, 0},  // see format()
         {"volumes", kAlone, true, nullptr, 0},   // a run of its own: volumes.h
         {"lockers", 4, true, &Trouble::lockers, 0},
@@ -374,6 +376,15 @@ void Trouble::outages() {
         });
     };
 }
+
+void Trouble::deployers() {
+    shared_.launchers = has_room();
+    shared_.uploaders =
+        has_room() && format(seed_, wishes_) >= first_format_with(Feature::content_replacement);
+    shared_.actors_rest = true;
+}
+
+void Trouble::maintenance() { shared_.maintainer = true; }
 
 void Trouble::only_lockers() {
     lockers();
