@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/crash_ledger.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <atomic>
 #include <cstring>
@@ -28,6 +30,7 @@ enum ViewField : size_t { kViewNumber, kViewOf, kViewInode, kViewVia };
 enum HandleField : size_t { kHandleId, kHandleInode, kHandleFlags, kIsDir, kIsCached, kIsLost };
 enum LockField : size_t { kLockInode, kLockHandle, kIsFlock };
 enum ChangeField : size_t { kChangedInode, kOfData, kOfNames, kWasClosed };
+enum PagesField : size_t { kPagedInode, kPagedVersion };
 
 constexpr Nanos kChangesChecked = 100 * kMillisecond;
 constexpr Nanos kSlowChecked = 500 * kMillisecond;
@@ -63,6 +66,21 @@ void read_lock(const CrashLedger::Record& record, wire::SavedClientT* state) {
     saved.flock = record.values[kIsFlock] != 0;
     saved.pid = record.pid;
     saved.lost = true;
+}
+
+void read_page_versions(std::span<const CrashLedger::Record> records, wire::SavedClientT* state) {
+    std::map<uint64_t, uint64_t> versions;
+    for (const CrashLedger::Record& record : records) {
+        if (record.kind == CrashLedger::Kind::pages)
+            versions[record.values[kPagedInode]] = record.values[kPagedVersion];
+    }
+    for (const auto& handle : state->handles) {
+        if (!versions.contains(handle->ino)) continue;
+        handle->attr = std::make_unique<wire::AttrT>();
+        handle->attr->ino = handle->ino;
+        handle->attr->mode = S_IFREG;
+        handle->attr->data_version = versions.at(handle->ino);
+    }
 }
 
 // A file's writers learn of its loss through their handles. If one has closed it, the next open
@@ -119,6 +137,7 @@ CrashLedger::CrashLedger(Loop& loop, Vfs& vfs, Grow grow, Nanos alive_at)
     slow_timer_.repeat(kSlowChecked, [this] {
         note_metads();
         note_time_and_losses();
+        for (auto next = pages_.begin(); next != pages_.end();) note_pages((next++)->first);
     });
 }
 
@@ -149,6 +168,7 @@ Result<wire::SavedClientT> CrashLedger::read(std::span<const Record> records) {
         state.losses->touched.push_back(record.values[kChangedInode]);
         if (record.pid != 0) state.losses->threads.push_back(record.pid);
     }
+    read_page_versions(records, &state);
     mark_lost_files(std::move(unwritten), closed, &state);
     return state;
 }
@@ -221,6 +241,7 @@ void CrashLedger::opened(HandleId id) {
              file->opener,
              {id, file->ino.value, file->flags, file->is_dir(), file->cached, is_lost}}),
         view};
+    note_pages(file->ino);
 }
 
 void CrashLedger::closed(HandleId id) {
@@ -250,6 +271,23 @@ void CrashLedger::locks_changed(InodeId ino) {
         for (const auto& [holder, slot] : before.mapped()) remove(slot);
     }
     if (!now.empty()) locks_[ino] = std::move(now);
+}
+
+// Records the data version that the kernel's pages stem from. Stale pages keep their old one.
+void CrashLedger::note_pages(InodeId ino) {
+    const InodePtr inode = mount_.inodes_.find(ino);
+    const bool may_map = inode && inode->opens.mappers > 0;
+    const bool is_current = mount_.meta_.lease_valid() && !mount_.pages.any_stale();
+    if (may_map && !is_current && pages_.contains(ino)) return;
+    if (!may_map || inode->pages.lease == KernelPages::Lease::none) {
+        if (const auto gone = pages_.extract(ino)) remove(gone.mapped());
+        return;
+    }
+    if (!inode->held) return;
+    const uint64_t version = inode->held->attr.data_version;
+    Slot& slot = pages_[ino];
+    if (slot == 0) slot = add({Kind::pages, 0, {ino.value, version}});
+    if (slot != 0) records_[slot].values[kPagedVersion] = version;
 }
 
 // --- changes
@@ -289,6 +327,7 @@ void CrashLedger::synced(InodeId ino) {
 
 void CrashLedger::flushed(InodeId ino) {
     note_time_and_losses();
+    note_pages(ino);
     const Exposure exposure = exposure_of(ino);
     auto entry = changes_.lower_bound({ino, INT32_MIN});
     if (exposure.closed && entry != changes_.end() && entry->first.first == ino &&
@@ -305,6 +344,7 @@ void CrashLedger::synced_all() {
         const Exposure exposure = exposure_of(entry.first.first);
         // Data that is still to be saved in a recovery directory belongs to no inode any more.
         if (exposure.data || exposure.names || mount_.salvage.pending() > 0) return false;
+        note_pages(entry.first.first);
         remove(entry.second);
         return true;
     });

@@ -26,7 +26,7 @@ namespace lumeofs::client {
 
 class CrashLedger {
 public:
-    enum class Kind : uint32_t { free, header, metad, view, handle, lock, change };
+    enum class Kind : uint32_t { free, header, metad, view, handle, lock, change, pages };
     struct Record {
         Kind kind = Kind::free;
         int32_t pid = 0;
@@ -49,6 +49,8 @@ public:
     void synced(InodeId ino);  // that covers the directory operations before it, too
     void synced_all();
     void locks_changed(InodeId ino);
+    // The kernel may have got pages of the file, which a mapping can dirty without a request.
+    void note_pages(InodeId ino);
     // The kernel has got or forgotten a directory of a view.
     void view_counted(InodeId number);
 
@@ -74,6 +76,7 @@ private:
     std::map<std::pair<InodeId, int32_t>, Slot> changes_;
     std::map<InodeId, std::map<std::tuple<HandleId, int32_t, bool>, Slot>> locks_;
     std::unordered_map<InodeId, Slot> views_;
+    std::map<InodeId, Slot> pages_;
     std::set<std::string> metads_;
     uint64_t losses_seen_ = 0;
     Timer changes_timer_;

@@ -213,8 +213,10 @@ std::vector<Bytes> Session::repeatable_requests() const {
 void Session::record(const Request& request) {
     using Effect = RawFacts::Effect;
     const RawFacts& facts = request.facts();
-    if (!ledger_ || facts.effect == Effect::none) return;
+    // Reads are repeatable, and give the kernel pages.
+    if (!ledger_ || (facts.effect == Effect::none && !facts.is_repeatable)) return;
     const InodeId ino = inode(facts.node);
+    ledger_->note_pages(ino);
     if (facts.effect == Effect::changes) ledger_->changed(ino, request.caller().pid);
     if (facts.other_node != 0) ledger_->changed(inode(facts.other_node), request.caller().pid);
     if (facts.effect == Effect::syncs) ledger_->synced(ino);

@@ -110,10 +110,16 @@ add_library(lumeo_client_fixture STATIC client/fixture.cc)
 lumeo_doctest(lumeo_client_fixture MESSAGES)
 target_link_libraries(lumeo_client_fixture PUBLIC lumeo_simcluster)
 lumeo_unit(client client MESSAGES LINKS lumeo_client_fixture)
+target_sources(unit_client PRIVATE client/append_kernel.cc)
 lumeo_test(unit_client_models unit LONG simulator
     COMMAND env LUMEO_TEST_FACTOR=4 $<TARGET_FILE:unit_client> "-tc=random operations*")
 lumeo_planted(client chunkd.cloned_too_early CASE "a cloned chunk keeps its origin*")
 lumeo_planted(client chunkd.copy_over_newer CASE "a joiner keeps a write*")
+lumeo_planted(client client.append_during_sweep client.displaced_end_untold
+    client.displaced_pages_stay client.read_during_displaced_call CASE "paged appends*")
+lumeo_planted(client client.size_unwatched CASE "sendfile gets*")
+lumeo_planted(client client.store_after_utimes CASE "*does not undo a later utimes")
+lumeo_planted(client metad.program_unprotected CASE "a running program*")
 lumeo_planted(client client.blames_first_asked CASE "metad hears of the primary that a read*")
 lumeo_planted(client client.gate_is_open CASE "a gate stands in for an order*")
 lumeo_planted(client client.late_answer_stays CASE "an order waits until the last answer*")
@@ -150,11 +156,11 @@ lumeo_planted(outage client.overwrite_unannounced ns.changes_uncounted metad.sta
 lumeo_unit(handover handover MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(handover client.drain_keeps_pages client.drain_keeps_data client.handover_drops_locks
     client.take_back_reuses_numbers client.restart_ignores_writers client.ledger_forgets_locks
-    client.ledger_forgets_changes)
+    client.ledger_forgets_changes client.restart_trusts_ctime)
 lumeo_unit(overload overload MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(overload chunkd.removals_unheard)
 lumeo_unit(space space MESSAGES LINKS lumeo_client_fixture)
-lumeo_planted(space metad.nospc_before_trash metad.trash_follows_clock)
+lumeo_planted(space metad.nospc_before_trash metad.trash_follows_clock metad.unknown_holds_end)
 lumeo_unit(leases leases MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(leases metad.writer_ignores_readers metad.holder_skips_recall metad.first_writer_answers
     metad.span_without_end ns.partial_cuts_tail client.partial_knows_size client.reads_outside_span

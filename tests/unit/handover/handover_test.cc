@@ -8,6 +8,7 @@
 
 #include "client/crash_ledger.h"
 #include "client/drain.h"
+#include "client/mount.h"
 #include "client/state_transfer.h"
 #include "common/base/planted_bug.h"
 #include "tests/unit/client/fixture.h"
@@ -65,6 +66,7 @@ struct Succession {
         page.assign(read->parts.at(0).data(), read->parts.at(0).data() + kBlockSize);
         page[0] = value;
         mapped = handle;
+        if (ledger) ledger->note_pages(mount->vfs->parts().handle(handle)->ino);
     }
     Bytes elsewhere(InodeId ino) {
         const HandleId handle = other.open(ino, 0)->handle;
@@ -384,6 +386,20 @@ TEST_CASE("a dirty page survives a crash, but never overwrites another client's 
         const wire::SavedClientT state = t.crash();
         write_elsewhere();
         t.mount = t.resumed(state);
+    }
+    SUBCASE("it writes, and the clock of the crashed client was ahead") {
+        wire::SavedClientT state = t.crash();
+        state.alive_at_ns += 10 * kMinute;
+        write_elsewhere();
+        t.mount = t.resumed(state);
+    }
+    SUBCASE("only the crashed client has written") {
+        REQUIRE(t.mount->write(file.handle, 2 * kBlockSize, kOneByte).is_ok());
+        t.ledger->changed(file.attr.ino, kBystander);
+        REQUIRE(t.mount->fsync(file.handle).is_ok());
+        t.ledger->synced(file.attr.ino);
+        t.mount = t.resumed(t.crash());
+        first = 7;
     }
     SUBCASE("it writes during the restart") {
         const wire::SavedClientT state = t.crash();
