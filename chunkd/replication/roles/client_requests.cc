@@ -256,6 +256,16 @@ void ClientRequests::handle(const std::shared_ptr<ClientRead>& read) {
     if (copy_.has() && !copy_.confirmed()) replica_.confirmation().ask(host_.loop().now());
     const ReadFacts known = facts(*read);
     const Plan<ReadStep> plan = plan_read(own_facts(read->session), known);
+    // The recovery has found the chunk unwritten, and only lacks the room to create it: a hole.
+    if ((plan.step == ReadStep::wait || plan.step == ReadStep::settle) && !copy_.has() &&
+        copy_.trouble.why == Errc::nospc && read->reached.sequence == 0) {
+        const auto is_empty = [](const OtherCopy& one) {
+            return one.gathered && !one.facts.doubtful && one.acked.sequence == 0 &&
+                   one.facts.length == 0;
+        };
+        const auto primary = replica_.primaryship();
+        if (primary && std::ranges::all_of(primary->others(), is_empty)) return serve(*read);
+    }
     // A snapshot read would wait until somebody frees space.
     if (read->settled && known.undecided &&
         (plan.step == ReadStep::wait || plan.step == ReadStep::settle)) {
@@ -339,7 +349,7 @@ void ClientRequests::serve(const ClientRead& read) const {
     }
     Buffer payload;
     if (!copy_.has()) {
-        // Nobody has it: it was never written. (Only a serving primary comes here.)
+        // Nobody has it: it was never written. (Only a primary comes here.)
         payload = Buffer::allocate(static_cast<size_t>(read.length));
         std::memset(payload.mutable_data(), 0, payload.size());
         reply.checksums = piece_checksums(read.offset, payload.view());
