@@ -2,8 +2,8 @@
 // Orphans: inodes without a name that may be open. From Feature::orphan_holders on:
 //
 //   I35  The command that makes an orphan records the sessions that have it open. A leader ends
-//        such a hold only if it knows the session's open files, or the session has ended. It frees
-//        no orphan that is held.
+//        such a hold only if it knows the session's open files, or the session has ended or
+//        forfeited it (metad/service/sessions/orphan_keeper.h). It frees no orphan that is held.
 //
 // While an orphan is held, it has InodeFlags::kHeld and its bytes count towards quotas (I22).
 // Its directory can be removed, so the directory quotas are recorded when it loses its name.

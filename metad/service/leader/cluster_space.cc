@@ -28,8 +28,12 @@ bool is_freeing(const Leader& leader, const LiveNode& node) {
 bool has_closing_orphans(Leader& leader) {
     return std::ranges::any_of(leader.state.orphans({}, 256), [&leader](InodeId ino) {
         const wire::AttrT attr = leader.state.inode(ino).value_or(wire::AttrT());
-        return attr.size > kInlineMax &&
-               (!leader.leases.is_open(ino) || leader.cluster_time() - attr.ctime_ns < kSecond);
+        if (attr.size <= kInlineMax) return false;
+        if (leader.leases.is_open(ino)) return leader.cluster_time() - attr.ctime_ns < kSecond;
+        // A parked session can hold it for a day.
+        return std::ranges::none_of(leader.state.holders_of(ino), [&leader](SessionId id) {
+            return !leader.sessions.contains(id) && leader.state.session(id);
+        });
     });
 }
 

@@ -11,7 +11,7 @@
 // It is *parked* if its process seems dead after kSessionTimeout, or the leader changes. It then
 // leaves the registry and keeps only its slots and inode numbers. On its return the client reclaims
 // its files (client/coherence/leases.h), and the locks of all files that were not taken meanwhile.
-// Its unlinked files stay unless its process seems dead (orphan_keeper.h).
+// Its unlinked files stay (orphan_keeper.h).
 //
 // A file is recorded as taken before its locks pass on. An Attach that claims them is refused, so
 // the client has withdrawn what they guarded (client/ops/lock_fence.h) before it can send anything.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/planted_bug.h"
+#include "metad/service/leader/cluster_space.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -12,6 +13,11 @@ namespace {
 constexpr uint32_t kOrphansLookedAt = 4'000;
 constexpr uint32_t kOrphansPerCommand = 256;
 constexpr Nanos kOrphanGrace = kSecond;
+
+bool has_no_space_left(const Leader& leader) {
+    const ClusterSpace space = cluster_space(leader, leader.state.policy_of({}), true);
+    return space.total > 0 && space.free == 0 && leader.state.in_trash().bytes == 0;
+}
 
 }  // namespace
 
@@ -21,13 +27,36 @@ void OrphanKeeper::add_holds(InodeId ino, std::vector<wire::OrphanHold>* holds) 
         holds->emplace_back(ino.value, id.value);
 }
 
-// A known session is parked only if its process seems dead, and has nothing open then.
+void OrphanKeeper::note_successor(SessionId id) {
+    const auto next = leader_.state.session(id);
+    if (!next || !next->mount.starts_with('/')) return;
+    const auto compare = [&](const LiveSession& session) {
+        if (!session.outage.hung_up || session.credential != next->credential) return;
+        const auto row = leader_.state.session(session.id);
+        if (row && row->host == next->host && row->mount == next->mount)
+            replaced_at_[session.id] = leader_.loop.now();
+    };
+    for (const auto& one : leader_.sessions) compare(one.second);
+    for (const auto& one : dormant_.parked()) compare(one.second);
+}
+
+bool OrphanKeeper::has_forfeited(const LiveSession& parked) const {
+    if (!parked.outage.hung_up) return false;
+    if (is_out_of_space_) return true;
+    const auto replaced = replaced_at_.find(parked.id);
+    if (replaced != replaced_at_.end() && replaced->second >= parked.last_renewed) return true;
+    // Other clients have no successor, and their orphans are transfers that can be repeated.
+    const auto row = leader_.state.session(parked.id);
+    return !row || !row->mount.starts_with('/');
+}
+
 bool OrphanKeeper::may_have_open(SessionId id, InodeId ino) const {
     const auto parked = dormant_.parked().find(id);
     const LiveSession* session =
         parked != dormant_.parked().end() ? &parked->second : leader_.sessions.find(id);
     if (session == nullptr) return false;
     if (planted_bug("metad.unknown_holds_end")) return leader_.leases.has_open(id, ino);
+    if (parked != dormant_.parked().end()) return !has_forfeited(*session);
     const bool has_declared = session->known && !session->outage.locks_unknown;
     return !has_declared || leader_.leases.has_open(id, ino);
 }
@@ -53,6 +82,11 @@ bool OrphanKeeper::compare_holds(InodeId ino, wire::ApplyFreeOrphansT* command) 
 
 void OrphanKeeper::tick() {
     if (is_proposing_) return;
+    std::erase_if(replaced_at_, [this](const auto& one) {
+        return !leader_.sessions.contains(one.first) && !dormant_.parked().contains(one.first);
+    });
+    is_out_of_space_ =
+        !dormant_.parked().empty() && has_no_space_left(leader_) && !awaits_freed_space(leader_);
     const Nanos now = leader_.loop.now();
     const InodeId after = cursor_;
     const std::vector<InodeId> page = leader_.state.orphans(after, kOrphansLookedAt);

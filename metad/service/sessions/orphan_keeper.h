@@ -4,6 +4,9 @@
 //
 // A file is freed only after a second without openers: a client that has just looked up a name that
 // a rename replaced may be about to open it. Its quotas get the space back at the close.
+//
+// A reset connection does not prove that a mount has died. Its holds last until its session ends,
+// its host mounts the same directory again, or the cluster is full and has no trash left.
 // single-thread: the metad loop.
 #pragma once
 
@@ -26,8 +29,11 @@ public:
     void check_closed(SessionId id, InodeId ino);
     // True if such a change is not applied yet; `go` is called when it is.
     bool defers(const Task& go);
+    // A new session replaces those of its mount point that have hung up.
+    void note_successor(SessionId id);
 
 private:
+    bool has_forfeited(const LiveSession& parked) const;
     bool may_have_open(SessionId id, InodeId ino) const;
     bool compare_holds(InodeId ino, wire::ApplyFreeOrphansT* command) const;  // true: it is held
     void propose(wire::ApplyFreeOrphansT command, InodeId page_after);
@@ -35,6 +41,8 @@ private:
     Leader& leader_;
     const DormantSessions& dormant_;
     bool is_proposing_ = false;
+    bool is_out_of_space_ = false;
+    std::map<SessionId, Nanos> replaced_at_;
     InodeId cursor_;
     std::map<InodeId, Nanos> unused_since_;
     uint64_t closes_ = 0;

@@ -236,6 +236,7 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
                 auto exported = export_of(*peer);
                 session.peer = peer;
                 session.credential = peer->hello().login.credential;
+                orphans_.note_successor(id);
                 session.writer = id;
                 session.known = true;
                 session.attached = exported.is_ok();

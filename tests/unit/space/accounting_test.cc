@@ -7,6 +7,7 @@
 #include "common/base/planted_bug.h"
 #include "metad/namespace/records/nodes.h"
 #include "metad/namespace/records/upkeep.h"
+#include "metad/service/leader/cluster_space.h"
 #include "metad/service/leader/leader.h"
 #include "metad/service/metad_service.h"
 #include "tests/support/world/cluster.h"
@@ -211,9 +212,51 @@ TEST_CASE("reservations on nearly equal, nearly full chunkds end with ENOSPC") {
             const Status status = small.allocate(std::to_string(i), 64);
             REQUIRE((status.is_ok() || status.code() == Errc::nospc));
             REQUIRE(small.cluster.now() - began < 30 * kSecond);
-            refused += status.is_ok() ? 0 : 1;
+            if (status.is_ok()) continue;
+            ++refused;
+            // What could not be reserved is a hole.
+            const InodeId ino = small.client.lookup(std::to_string(i))->ino;
+            REQUIRE(small.client.truncate(ino, 64 * kMiB).is_ok());
+            Namer reader(small.cluster, 8 + static_cast<uint64_t>(i), false);
+            CHECK(*reader.read(reader.open(ino, 0)->handle, 0, 4'096) == Bytes(4'096));
         }
     }
+}
+
+TEST_CASE_FIXTURE(SmallCluster, "a reset connection alone frees no unlinked file of a mount") {
+    uint64_t seed = 20;
+    const auto mount_at = [&](const char* path) {
+        ClientOptions options;
+        options.host = "web1";
+        options.mount_path = path;
+        return std::make_unique<Namer>(cluster, ++seed, options);
+    };
+    auto holder = mount_at("/mnt");
+    const auto namesake = mount_at("/mnt");
+    const Opened file = *holder->create("f");
+    REQUIRE(holder->write(file.handle, 0, pattern(1, 100'000)).is_ok());
+    REQUIRE(holder->fsync(file.handle).is_ok());
+    REQUIRE(holder->unlink(kRootInode, "f").is_ok());
+    REQUIRE(holder->write(file.handle, 100'000, pattern(2, 10'000)).is_ok());
+    const SessionId session = leader().state.holders_of(file.attr.ino).at(0);
+    holder->cut_off();
+    cluster.run_for(kSecond);
+    REQUIRE(leader().sessions.at(session).outage.hung_up);
+    const auto neighbour = mount_at("/other");
+    cluster.run_for(45 * kSecond);
+    REQUIRE(leader().state.inode(file.attr.ino));
+    CHECK(!metad::awaits_freed_space(leader()));
+    SUBCASE("it returns") {
+        holder->join_again();
+        REQUIRE(holder->fsync(file.handle).is_ok());
+        CHECK(*holder->read(file.handle, 0, 100'000) == pattern(1, 100'000));
+        CHECK(*holder->read(file.handle, 100'000, 10'000) == pattern(2, 10'000));
+        CHECK(holder->close(file.handle).is_ok());
+    }
+    SUBCASE("its host mounts again") { holder = mount_at("/mnt"); }
+    SUBCASE("the cluster fills up") { leave({10, 10, 10}); }
+    cluster.run_for(10 * kSecond);
+    CHECK(!leader().state.inode(file.attr.ino));
 }
 
 TEST_CASE_FIXTURE(SmallCluster, "a restore does not follow temporary files to earlier deletions") {
