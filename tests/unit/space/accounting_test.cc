@@ -214,7 +214,7 @@ TEST_CASE("reservations on nearly equal, nearly full chunkds end with ENOSPC") {
             REQUIRE(small.cluster.now() - began < 30 * kSecond);
             if (status.is_ok()) continue;
             ++refused;
-            // What could not be reserved is a hole.
+            // The refused range is a hole.
             const InodeId ino = small.client.lookup(std::to_string(i))->ino;
             REQUIRE(small.client.truncate(ino, 64 * kMiB).is_ok());
             Namer reader(small.cluster, 8 + static_cast<uint64_t>(i), false);

@@ -100,6 +100,27 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
     {"MOVE_STUCK", [](Facts& f) { f.rebalance.state = "stuck"; }},
     {"CONVERTING", [](Facts& f) { f.to_convert[Planner::kTurn] = 1; }},
     {"CONVERSION_BLOCKED", [](Facts& f) { f.to_convert[Planner::kNodes] = 1; }},
+    {"KEY_EXPIRING",
+     [](Facts& f) {
+         f.access.keys = {{2, "web", -70 * kDay, 20 * kDay}};
+     }},
+    {"KEY_EXPIRED",
+     [](Facts& f) {
+         f.access.keys = {{2, "web", -90 * kDay, -kDay}};
+     }},
+    {"KEY_SHORT_LIVED",
+     [](Facts& f) {
+         f.access.keys = {{2, "job", 0, kHour, true}};
+     }},
+    {"CERTIFICATE_EXPIRING",
+     [](Facts& f) { set_in_status(f, "certificate_expiry_seconds", 20 * kDay / kSecond); }},
+    {"CERTIFICATE_EXPIRED",
+     [](Facts& f) {
+         set_in_status(f, "certificate_expiry_seconds", 1);
+         f.access.now = kDay;
+     }},
+    {"FORMER_METAD_HAS_KEY", [](Facts& f) { f.access.former_metads.emplace_back(); }},
+    {"EXPORT_SHADOWED", [](Facts& f) { f.access.shadowed_export = "rule 2"; }},
     {"HTTP_DOWN", [](Facts& f) { set_in_status(f, "http_trouble", "it has ended"); }},
     {"BACKUP_FAILED",
      [](Facts& f) {
@@ -109,6 +130,7 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
      [](Facts& f) {
          set_in_status(f, "backup", {{"is_late", true}});
      }},
+    {"TIMESTAMPS_AHEAD", [](Facts& f) { f.clock_lead = kMinute; }},
     {"CLOCK_SKEW", [](Facts& f) { f.seen["master-2"].clock_ahead = -2 * kSecond; }},
     {"DISK_SLOW", [](Facts& f) { set_in_status(f, "io_latency_ms", 1'500); }},
     {"BLOCKS_CORRUPT", [](Facts& f) { set_in_status(f, "bad_blocks", 1); }},
@@ -141,6 +163,7 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
     {"CLIENTS_ATTACH", [](Facts& f) { f.clients_attach = true; }},
     {"FILES_RECOVERED", [](Facts& f) { f.recovery_directories = {"/lost+found-0"}; }},
     {"CLIENT_STUCK", [](Facts& f) { f.stuck_clients.emplace_back(); }},
+    {"CLUSTER_STOPPED", [](Facts& f) { f.is_stopped = true; }},
     {"WRITEBACK_STUCK", [](Facts& f) { f.writers.stuck.emplace_back(); }},
     {"WRITER_DORMANT", [](Facts& f) { f.writers.dormant_writers.emplace_back(); }},
     {"CLIENT_DORMANT", [](Facts& f) { f.writers.dormant_unknown.emplace_back(); }},

@@ -113,6 +113,7 @@ TEST_CASE("records: orders and settings keep their rows") {
     pin(Decommission{kChunkd, 12}, "2|7||0|12", kChunkd);
     pin(RemovedChunkd{kChunkd}, "3|7||0|0", kChunkd);
     pin(RetiredMetad{NodeId{2}}, "4|2||0|0", NodeId{2});
+    CHECK(shown(FormerMetad{NodeId{2}, "h2", 5}.save()) == "10|2|h2|0|5");
     CHECK(shown(raise_nodes_version()) == "erase 4|0||0|0");
     pin(Mute{kChunkd, "DISK_SLOW", 100}, "5|7|DISK_SLOW|100|0", kChunkd, "DISK_SLOW", 99);
     pin(Rebalance{100, 12}, "6|0||100|12");
@@ -124,6 +125,7 @@ TEST_CASE("records: orders and settings keep their rows") {
     CHECK(Format::load(stored({Format{2}.save()})).number == 2);
     pin(BackupSchedule{R"({"to":"/b"})"}, R"(12|0|{"to":"/b"}|0|0)");
     pin(WriteFence{}, "13|0||0|0");
+    pin(ClusterStop{}, "24|0||0|0");
     CHECK(MirrorApplying::exists(stored({raw_row(14, 0, "")})));
     CHECK(!MirrorApplying::exists(stored({raw_row(14, 1, "state")})));
     pin(Followed{12}, "17|0||0|12");
