@@ -270,7 +270,7 @@ TEST_CASE("a disk fills up, and then uses its reserve, without a call on the loo
 TEST_CASE("an idle disk that hangs reports its last free space, and then goes offline") {
     Quiet quiet;
     QueuedStore f(two_disks());
-    f.loop.run_for(kSecond);
+    f.loop.run_for(kMinute);  // the first probe allocates a block on each disk
     const uint64_t free = f.store->space().free_bytes;
     f.disk.model("/two").hung = true;
     f.loop.run_for(kMinute);
