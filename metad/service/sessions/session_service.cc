@@ -450,7 +450,10 @@ void SessionService::close_session(SessionId id, const Answer& answer) {
         // In doubt: fencing_.go_on_ending() ends it.
         if (!ok)
             return answer(session_error(Errc::unavailable, "the end of the session is in doubt"));
+        // A client that stops need not release its files first.
+        const std::vector<InodeId> opened = leader_.leases.opened_by(id);
         fencing_.finish_end(id);
+        for (const InodeId ino : opened) orphans_.check_closed(id, ino);
         answer({});
     });
 }
