@@ -105,6 +105,15 @@ ApiAnswer shards_answer(const Office& at, const Facts& facts, bool any_coded, No
             task.json().merge({{"rebuildable", can}, {"not_rebuildable", cannot}})};
 }
 
+// The status shows a dead chunkd before its lease expires, and only then can the repair count it.
+void report_once_counted(Office& at, const std::function<void(const Report&)>& then) {
+    at.health.report([=, &at](const Report& report) {
+        if (std::ranges::none_of(report.facts.chunkds, &ChunkdFacts::missing)) return then(report);
+        at.leader.loop.after(kBeat / 4,
+                             at.leader.guarded([=, &at] { report_once_counted(at, then); }));
+    });
+}
+
 }  // namespace
 
 void recovery_status(Office& at, const ApiRequest& request, const ApiDone& done) {
@@ -127,7 +136,7 @@ void recovery_status(Office& at, const ApiRequest& request, const ApiDone& done)
 
 // Nobody who is away is waited for any longer, but for a maintenance that was asked for.
 void start_recovery(Office& at, const ApiRequest& request, const ApiDone& done) {
-    at.health.report([=, &at](const Report& report) {
+    report_once_counted(at, [=, &at](const Report& report) {
         for (const ChunkdFacts& node : report.facts.chunkds) {
             if (!node.online() || node.late) at.leader.nodes.at(node.id).given_up = true;
         }
@@ -137,7 +146,7 @@ void start_recovery(Office& at, const ApiRequest& request, const ApiDone& done) 
 
 // As start_recovery, for the chunkds that hold shards. Their plain copies are made anew, too.
 void rebuild_shards(Office& at, const ApiRequest&, const ApiDone& done) {
-    at.health.report([=, &at](const Report& before) {
+    report_once_counted(at, [=, &at](const Report& before) {
         bool any_coded = false;
         NodeId silent;
         for (const ChunkdFacts& node : before.facts.chunkds) {
