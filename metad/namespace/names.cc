@@ -35,6 +35,12 @@ bool take_over_version(OpContext& ctx, const InodeRow& row, const DentryRow& nam
     });
 }
 
+// A restore takes the last entry of a name, so an empty directory would hide a removed tree.
+bool has_trashed_tree(Tables& t, const DentryRow& name) {
+    const auto entry = t.trash.last_named(name.parent, name.name);
+    return entry && t.trash.names_kept_until(entry->ino) != 0;
+}
+
 // A directory is kept as long as the names that were in it, whatever its age and the rule above.
 void put_in_trash(OpContext& ctx, const InodeRow& row, const DentryRow& name, FileTime dir_mtime) {
     const Nanos kept = ctx.t.rules.trash_of(name.parent).value_or(ctx.command->trash_ns);
@@ -47,6 +53,7 @@ void put_in_trash(OpContext& ctx, const InodeRow& row, const DentryRow& name, Fi
     const Nanos contents_until = row.is_dir() ? ctx.t.trash.names_kept_until(row.ino) : 0;
     until = std::max(until, contents_until);
     if (until == 0) return;
+    if (keeps_young && row.is_dir() && contents_until == 0 && has_trashed_tree(ctx.t, name)) return;
     ctx.t.trash.insert({static_cast<uint64_t>(now),
                         until,
                         row.ino,
