@@ -11,7 +11,8 @@ struct Topic {
 
 constexpr Topic kTopics[] = {
     {"Cluster health", " status explain doctor events mute support-bundle "},
-    {"Setup and servers", " nodes node host disk raft volume upgrade vip init join config dev "},
+    {"Setup and servers",
+     " cluster nodes node host disk raft volume upgrade vip init join config dev "},
     {"Data maintenance", " recovery rebalance gc scrub chunks chunk verify "},
     {"Files and directories",
      " file upload download ls cat clone rm dirstat largest policy quota "},
