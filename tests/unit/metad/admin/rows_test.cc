@@ -9,6 +9,10 @@ TEST_CASE("no question reads more than 2,000 rows in one task") {
     OneChunk t;
     for (int i = 0; i < 3'000; ++i) t.box.fs.big_file(kRoot, "f" + std::to_string(i), 100);
     t.box.fs.big_file(kRoot, "large", 5'000 * kChunkSize);
+    wire::MakeSnapshotT snapshot;
+    snapshot.dir = kRoot;
+    snapshot.name = "s";
+    REQUIRE(t.box.fs.mutate(snapshot).errc == 0);
     t.node(t.lost).reset();
     for (int i = 0; i < 6; ++i) {
         t.box.run(kSecond);
@@ -31,6 +35,7 @@ TEST_CASE("no question reads more than 2,000 rows in one task") {
         questions.push_back({"GET", path});
         if (route.text.find("limit") != path.npos) questions.back().arguments.set("limit", 1'000);
         if (route.text.ends_with(" path")) questions.back().arguments.set("path", "/");
+        if (path == "/snapshots/diff") questions.back().arguments.set("path", "/").set("from", "s");
     }
     uint64_t most_of_all = 0;
     for (const ApiRequest& question : questions) {

@@ -217,9 +217,9 @@ TEST_CASE("nobody is given a file that is being freed") {
     const InodeId ino{t.fs.file(kRoot, "f")};
     t.fs.opened = {ino.value};
     REQUIRE(t.fs.unlink(kRoot, "f").errc == 0);
-    t.housekeeper.tick();
+    t.sessions.orphans().tick();
     t.loop.run_for(2 * kSecond);
-    t.housekeeper.tick();
+    t.sessions.orphans().tick();
     bool answered = false;
     t.leader->leases.claim(SessionId{99}, ino, Claim::data, t.loop.now(), [&] {
         answered = true;
