@@ -13,6 +13,7 @@
 #include "common/base/log.h"
 #include "common/env/daemon.h"
 #include "fuse/callers/callers.h"
+#include "fuse/kernel/queue_lap.h"
 #include "fuse/serving/bulk_copies.h"
 #include "fuse/serving/control_channel.h"
 
@@ -146,8 +147,14 @@ Task Session::after_earlier(Task done) {
     const Task drain = [this, done = std::move(done)] {
         // A worker may have found nothing before those requests came.
         if (copies_->is_receiving()) receive_one();
-        int left = kBackgroundRequests;
-        while (left > 0 && receive_one()) --left;
+        QueueLap lap;
+        for (int left = kBackgroundRequests; left > 0; --left) {
+            dispatched_ = {};
+            if (!receive_one()) break;
+            if (dispatched_.empty()) continue;  // interrupted, or held for an upgrade
+            const auto* header = reinterpret_cast<const fuse_in_header*>(dispatched_.data());
+            if (lap.ends_with(header->opcode, header->pid)) break;
+        }
         done();
     };
     return [this, drain] { loop_.post(drain); };
