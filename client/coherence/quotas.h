@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Quotas: writes are buffered, so this mount checks them against quotas of bytes itself.
 //
-// The leader tells the room with each write lease and each commit. Growth that is not committed is
+// The leader tells the room with each write lease, commit and batch. Growth that is not committed is
 // taken off it, and is never more than kUncommittedMax. A write that does not fit has all that
 // committed, asks anew, and is refused only then. So one mount passes no quota, and several pass it
 // by kUncommittedMax each (I22) [81 two writers, one room].
@@ -21,28 +21,60 @@ class Quotas {
 public:
     static constexpr uint64_t kUncommittedMax = uint64_t{64} << 20;
 
-    Quotas(Loop& loop, MetaClient& meta, Inodes& inodes, Flusher& flusher)
-        : loop_(loop), meta_(meta), inodes_(inodes), flusher_(flusher) {}
+    Quotas(Loop& loop, MetaClient& meta, const NameLog& log, Inodes& inodes, Flusher& flusher)
+        : loop_(loop), meta_(meta), log_(log), inodes_(inodes), flusher_(flusher) {}
 
-    void learn(const wire::MetaReplyT& reply);  // requires: `quota` or `owner_quotas`
-    void on_attached();                         // another leader may count its log anew
+    void learn(const wire::MetaReplyT& reply);
+    void on_attached();  // another leader may count its log anew
+    wire::QuotaRoom room(InodeId account) const { return accounts_.at(account).room; }
 
     enum class Verdict : uint8_t { fits, ask, refused };
-    // The file is to be `size` long. `asked`: just now. Requires: its write lease.
-    Verdict judge(const Inode& inode, uint64_t size, bool asked) const;
+    // The file is to be `size` long. `asked`: just now. Growth that fits is counted.
+    // Requires: its write lease.
+    Verdict judge(const Inode& inode, uint64_t size, bool asked);
     void ask(const InodePtr& inode, uint64_t size, const Task& then);
+    void count_growth(const Inode& inode);  // that did not directly follow judge()
     // After a write. A commit that begins in time lets a writer stream.
     void commit_if_due(const InodePtr& inode);
+    // The leader is to lengthen the file. Commits the growth of others first, if it may matter.
+    void before_clone(const Inode& inode, uint64_t size, const Task& then);
+
+    // For changes from memory.
+    void change_owner(InodeId ino, InodeId owner, bool limits_bytes);
+    void note_logged_removal();
+    // After the leader's Errc::dquot. True: it may have counted files that are removed and closed
+    // here, and `then` is called when they are released.
+    bool wait_for_freed_space(const Task& then);
 
 private:
-    uint64_t uncommitted(InodeId account) const;
+    struct Account {
+        wire::QuotaRoom room;
+        uint64_t uncommitted = 0;  // an upper bound, which only recount() lowers
+        uint64_t grown = 0;        // since commit_if_due() last looked
+    };
+
+    void learn_accounts(Inode& inode, const wire::MetaReplyT& reply);
+    Verdict compare(const Held& held, uint64_t size, bool asked) const;
+    Inodes::Table recount(const std::vector<InodeId>& accounts);  // returns their growing files
+    void resume_writers();
+    std::vector<InodePtr> unreleased() const;
     void after_releases(std::vector<InodePtr> closed, Nanos until, const Task& then);
+
+    struct Blocked {
+        InodePtr inode;
+        uint64_t size = 0;
+        Task then;
+    };
 
     Loop& loop_;
     MetaClient& meta_;
+    const NameLog& log_;
     Inodes& inodes_;
     Flusher& flusher_;
-    std::map<InodeId, wire::QuotaRoom> rooms_;  // by account
+    std::map<InodeId, Account> accounts_;
+    std::map<uint64_t, Blocked> blocked_;  // in ask(), by number
+    uint64_t asks_ = 0;
+    Nanos removals_until_ = 0;
     Lifetime lifetime_;
 };
 

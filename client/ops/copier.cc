@@ -30,7 +30,9 @@ void Copier::copy(const Caller& caller, const CopyJob& job, const Done<uint64_t>
         flusher_.flush(job.to->inode, [=, this](const Status& target) {
             if (!source.is_ok() || !target.is_ok())
                 return step_done(source.is_ok() ? target : source);
-            share(caller, job, step_done);
+            const uint64_t end =
+                job.to_offset + std::min(job.length, job.from->inode->shown().size);
+            quotas_.before_clone(*job.to->inode, end, [=, this] { share(caller, job, step_done); });
         });
     });
 }

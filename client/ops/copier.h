@@ -31,6 +31,7 @@ public:
            Reader& reader,
            ViewFiles& view_files,
            Writer& writer,
+           Quotas& quotas,
            const LostLocks& lost_locks,
            uint64_t clone_min)
         : names_(names),
@@ -39,6 +40,7 @@ public:
           reader_(reader),
           view_files_(view_files),
           writer_(writer),
+          quotas_(quotas),
           lost_locks_(lost_locks),
           clone_min_(clone_min) {}
 
@@ -59,6 +61,7 @@ private:
     Reader& reader_;
     ViewFiles& view_files_;
     Writer& writer_;
+    Quotas& quotas_;
     const LostLocks& lost_locks_;
     const uint64_t clone_min_;
     uint64_t bytes_shared_ = 0;

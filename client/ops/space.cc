@@ -129,6 +129,7 @@ void Space::end_step(const JobPtr& job, const Status& status) {
         }
         held.written_by(job->caller);
         flusher_.touch(*inode);
+        quotas_.count_growth(*inode);
     } else if (!inode->unwritten.chunks.empty()) {
         held.tail_failed |=
             job->step_end > held.size && (held.attr.flags & InodeFlags::kReservesTail) == 0;

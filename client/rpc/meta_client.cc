@@ -259,7 +259,15 @@ void MetaClient::on_reply(uint64_t id, uint64_t try_number, RpcReply reply) {
         return again_later(id);
     }
     learn(answer.reply);
-    if (answer.reply.quota || answer.reply.owner_quotas) events_.on_quota(answer.reply);
+    if (code == Errc::dquot && request.slot && !std::exchange(request.exceeded_quota, true) &&
+        events_.wait_for_quota([this, id] { log_has_left(id, Status()); })) {
+        request.behind_log = true;
+        slots_.release(*request.slot);
+        request.slot.reset();
+        return pass_slot();
+    }
+    if (answer.reply.quota || answer.reply.owner_quotas || !answer.reply.quota_states.empty())
+        events_.on_quota(answer.reply);
     if (!request.query || request.query->view == wire::kLiveView) {
         events_.lay_log_over(answer.reply.attr.get());
         for (const auto& entry : answer.reply.entries) events_.lay_log_over(entry->attr.get());

@@ -84,6 +84,8 @@ struct MetaEvents {
     std::function<bool(InodeId, StatusDone then)> wait_for_log;
     std::function<void(wire::AttrT*)> lay_log_over;
     std::function<void(const wire::MetaReplyT&)> on_quota;
+    // False: an Errc::dquot is final. Else `then` comes when a second try may succeed.
+    std::function<bool(Task then)> wait_for_quota;
     std::function<void(wire::RenewT*)> report_load;
 };
 
@@ -220,6 +222,7 @@ private:
         std::shared_ptr<wire::SessionRequestT> session;
         MetaDone done;
         bool behind_log = false;
+        bool exceeded_quota = false;
         std::optional<uint32_t> slot;
         int tries = 0;
         uint64_t try_number = 0;  // unique; a late answer of an earlier try is dropped

@@ -12,6 +12,7 @@
 #include "metad/namespace/format.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/ops/revert.h"
+#include "metad/namespace/quota_loans.h"
 #include "metad/namespace/quotas.h"
 #include "metad/namespace/replies.h"
 
@@ -83,9 +84,18 @@ Reply carry_out(Tables& t, uint64_t index, const wire::ApplyMutationT& command) 
                   mutation.caller ? *mutation.caller : kNobody,
                   &command};
     ctx.changes_at_start = t.changes();
+    t.loans.obstacle = {};
     Reply reply = dispatch(ctx, mutation);
     check_promises(ctx, reply);
-    follow_soft_limits(t);
+    const std::set<InodeId> charged = follow_soft_limits(t);
+    if (t.loans.obstacle && ctx.rows_used() == 0) {
+        reply = reply_error(Errc::recall);
+        reply.lent_account = t.loans.obstacle.value;
+    }
+    if (mutation.batch && reply.errc == 0 && t.format().has(Feature::quota_loans)) {
+        mutation.batch->loans ? settle_loans(ctx, *mutation.batch->loans, &reply)
+                              : add_quota_states(t, charged, &reply);
+    }
     if (reply.attr) add_quota_rooms(t, InodeId{reply.attr->ino}, &reply);
     return reply;
 }

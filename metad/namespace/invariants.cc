@@ -183,6 +183,8 @@ constexpr Rule kLateRules[] = {
      " WHERE (flags&0x100000<>0)<>(ino IN (SELECT ino FROM orphan_holder))"},
     {"I22: inode {} is charged up to {} for a reservation that has ended",
      "SELECT ino, -rdev FROM inode WHERE rdev<0 AND flags&0x100=0"},
+    {"I22: session {} has ended, but has a loan of account {}",
+     "SELECT session, account FROM quota_loan WHERE session NOT IN (SELECT id FROM session)"},
     {"I23: young entry {} is not in the trash",
      "SELECT entry, 0 FROM young_trash WHERE entry NOT IN (SELECT entry FROM trash)"},
 };

@@ -2,6 +2,7 @@
 // The part of TreeReads (state_reads.h) that reports on quotas and on the usage of owners.
 #include <algorithm>
 
+#include "metad/namespace/quota_loans.h"
 #include "metad/namespace/quotas.h"
 #include "metad/namespace/state_reads.h"
 
@@ -29,6 +30,17 @@ std::vector<InodeId> TreeReads::owner_accounts(InodeId after, uint32_t limit, bo
 void TreeReads::add_quota_rooms(InodeId ino, wire::MetaReplyT* reply) {
     metad::add_quota_rooms(tables(), ino, reply);
 }
+
+void TreeReads::add_quota_states(InodeId dir, wire::MetaReplyT* reply) {
+    reply->owner_quotas = has_owner_quotas();
+    metad::add_quota_states(tables(), {dir}, reply);
+}
+
+std::map<SessionId, uint32_t> TreeReads::quota_loans(InodeId account) {
+    return tables().loans.of_account(account);
+}
+
+bool TreeReads::saw_forfeited_loan() { return tables().quota_watch.saw_forfeit; }
 
 bool TreeReads::counts_towards_quota(InodeId orphan) {
     Tables& t = tables();

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "common/base/name_rules.h"
+#include "metad/namespace/quota_loans.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -26,7 +27,8 @@ bool quota_refuses(OpContext& ctx,
         return true;
     };
     return passes(rule.bytes, used.bytes, more.bytes) ||
-           passes(rule.inodes, used.inodes(), more.inodes());
+           passes(rule.inodes, used.inodes(), more.inodes()) ||
+           loans_obstruct(ctx.t, rule, more.inodes());
 }
 
 // If `source` is a held orphan, its charge is about to end and is ignored.
@@ -104,6 +106,13 @@ Errc check_first_name(OpContext& ctx, const InodeRow& row, InodeId dir) {
     std::vector<RuleRow> rules = ctx.t.rules.quotas_over(dir);
     add_owner_quotas(ctx.t, row, &rules);
     return check_all(ctx, rules, TreeTable::own(row), row);
+}
+
+bool loans_obstruct_names(Tables& t, const InodeRow& row, InodeId dir, uint64_t count) {
+    std::vector<RuleRow> rules = t.rules.quotas_over(dir);
+    add_owner_quotas(t, row, &rules);
+    return std::ranges::any_of(rules,
+                               [&](const RuleRow& rule) { return loans_obstruct(t, rule, count); });
 }
 
 Errc check_owners(OpContext& ctx, const InodeRow& row, const Sums& more) {
@@ -217,19 +226,21 @@ void follow_soft_limits(Tables& t, RuleRow& rule) {
     follow(rule.inodes, used.inodes());
 }
 
-void follow_soft_limits(Tables& t) {
+std::set<InodeId> follow_soft_limits(Tables& t) {
     const auto follow = [&t](const RuleRow& before) {
         RuleRow rule = before;
         follow_soft_limits(t, rule);
         if (rule != before) t.rules.save(rule);
     };
-    for (InodeId account : t.tree.take_charged()) {
+    std::set<InodeId> charged = t.tree.take_charged();
+    for (InodeId account : charged) {
         if (!Owner::is_account(account)) {
             for (const RuleRow& rule : t.rules.quotas_over(account)) follow(rule);
         } else if (t.rules.has_owner_quotas()) {
             follow(t.rules.load(account));
         }
     }
+    return charged;
 }
 
 }  // namespace lumeofs::metad

@@ -1,17 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // Quotas: the checks of apply, and what a client is told so that it can check its writes (I22).
 //
-// Names are checked here, so no quota of inodes is ever passed. No directory below a quota is
-// leased, so nothing of a name log is refused. Bytes that were written are never refused here.
+// Committed names are checked here, and logged ones are covered by a loan (quota_loans.h). A check
+// also fails if loans must be recalled first. Bytes that were written are never refused here.
 //
 //   I22  The usage of a user or group equals the inodes that it owns and that have a name, and the
 //        lengths of the regular files among them. During the first count this holds for the inodes
-//        that the count has passed. Only root's chown takes an owner past an inode limit.
+//        that the count has passed. Only root's chown and a forfeited loan pass an inode limit.
 //        No quota refuses what a client has acknowledged: a commit, a logged operation, or a copy
 //        in a recovery directory. From format 3 on, a length includes the space reserved beyond it,
 //        and the bytes of held orphans count too (orphans.h).
 //
-// The quota of an owner covers the whole volume, so no directory is leased while there is one.
 // single-thread: the metad loop.
 #pragma once
 
@@ -27,6 +26,8 @@ Errc check_quota(OpContext& ctx, InodeId dir, const Sums& more, InodeId from = {
 Errc check_growth(OpContext& ctx, const InodeRow& file, uint64_t size, const InodeRow& source = {});
 // An orphan or a trashed inode is to get a name in `dir`.
 Errc check_first_name(OpContext& ctx, const InodeRow& row, InodeId dir);
+// Loans must be recalled before `count` such inodes get a name there.
+bool loans_obstruct_names(Tables& t, const InodeRow& row, InodeId dir, uint64_t count);
 // Errc::dquot if `more` does not fit into the quotas of the inode's user and group.
 Errc check_owners(OpContext& ctx, const InodeRow& row, const Sums& more);
 Errc check_owners_of_new(OpContext& ctx, const InodeRow& parent);  // of the caller's new inode
@@ -45,7 +46,8 @@ std::vector<RuleRow> quotas_of(Tables& t, const InodeRow& row);
 // Sets `quota`, `owner_quotas` and `rooms`.
 void add_quota_rooms(Tables& t, InodeId ino, Reply* reply);
 // After each command: the grace of a soft limit begins when it is passed, and ends when it is not.
-void follow_soft_limits(Tables& t);
+// Returns the directories and owners that the command has charged.
+std::set<InodeId> follow_soft_limits(Tables& t);
 void follow_soft_limits(Tables& t, RuleRow& rule);
 
 }  // namespace lumeofs::metad

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "common/wire/codec.h"
+#include "common/wire/permission_lease.h"
 #include "metad/service/sessions/gates.h"
 
 namespace lumeofs::metad {
@@ -44,6 +45,7 @@ enum class RestartAfter : uint8_t {
     data_settled,  // of RunningMutation::unsettled
     gate,
     mirror_cut,
+    loans,  // of the `lent_account` of RunningMutation::reply
 };
 
 // A reply that is decoded at most once, and encoded again only if it was edited.
@@ -98,6 +100,7 @@ struct RunningMutation {
     std::vector<InodeId> directories;  // that it moves or removes: others are told afterwards
     bool readers_blocked = false;
     bool is_repeat = false;
+    bool is_preloaded = false;
     bool replays = false;  // `mutation.op` is a copy of the first operation of its batch
     size_t recalling = 0;  // of `touched`, not answered yet
     int attempts = 0;

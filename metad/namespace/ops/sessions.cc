@@ -82,6 +82,10 @@ static void recount(OpContext& ctx, const wire::Recount& op) {
 Reply take(OpContext& ctx, const wire::ApplyTakeT& op) {
     if (op.inodes.size() > kMaxRowsPerCommand) return reply_error(Errc::toobig);
     if (op.recounted) recount(ctx, *op.recounted);
+    if (op.loans_of != 0) {
+        ctx.t.loans.remove_all(SessionId{op.loans_of});
+        ctx.t.quota_watch.saw_forfeit = true;
+    }
     for (uint64_t ino : op.inodes) ctx.t.inodes.take(InodeId{ino}, ctx.index);
     for (const uint64_t ino : op.incomplete) {
         if (ctx.rows_used() + kRowsPerFreeMax > kMaxRowsPerCommand) break;
@@ -149,6 +153,7 @@ Reply end_session(OpContext& ctx, const wire::ApplyEndSessionT& op) {
     }
     ctx.t.sessions.set_ending(id);
     ctx.t.inode_ranges.save(id, {});
+    ctx.t.loans.remove_all(id);
     if (cut_growers_of(ctx, id)) ctx.t.sessions.remove(id);
     return Reply();
 }

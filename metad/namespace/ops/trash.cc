@@ -63,6 +63,12 @@ Errc check_restoring_user(Tables& t, const wire::CallerT& user, const wire::Rest
 
 Reply restore(OpContext& ctx, const wire::RestoreT& op) {
     if (ctx.caller.uid != 0) return reply_error(Errc::perm);
+    // A refused entry is skipped, so loans are recalled before the first one changes anything.
+    for (const auto& one : op.entries) {
+        const std::optional<InodeRow> row = ctx.t.inodes.load_any(InodeId{one->ino});
+        if (row && loans_obstruct_names(ctx.t, *row, InodeId{one->parent}, op.entries.size()))
+            return reply_error(Errc::dquot);
+    }
     Errc refusal = Errc::inval;
     uint64_t restored = 0;
     InodeRow last;

@@ -28,6 +28,7 @@ struct QuotaWatch {
 
     std::map<InodeId, Refusal> refusals;  // the latest of each account
     std::set<InodeId> full;
+    bool saw_forfeit = false;         // of a loan
     InodeId scanned = kBeforeOwners;  // the next page of quotas follows this one
 };
 

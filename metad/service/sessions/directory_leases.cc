@@ -6,7 +6,9 @@
 #include <algorithm>
 
 #include "common/base/planted_bug.h"
+#include "common/base/thin_out.h"
 #include "common/wire/footprint.h"
+#include "common/wire/permission_lease.h"
 #include "metad/service/sessions/conflicts.h"
 #include "metad/service/sessions/directory_news.h"
 #include "metad/service/sessions/export_guard.h"
@@ -17,7 +19,7 @@ namespace {
 constexpr Nanos kPauseLeast = 2 * kSecond;
 constexpr Nanos kPauseMost = 64 * kSecond;
 constexpr size_t kCreatorsMax = 65'536;
-constexpr size_t kPausesMax = 64 * 1024;  // then all are forgotten
+constexpr size_t kPausesMax = 64 * 1024;
 // Beyond this, readers lose more by not caching than the writer gains. On slow disks, a poller
 // that sleeps between its queries already waits for more than half of its time.
 constexpr Nanos kFlushWaitPerSecondMax = 800 * kMillisecond;
@@ -91,7 +93,7 @@ void DirectoryLeases::count_flush(InodeId directory, Nanos began) {
 
 void DirectoryLeases::pause(InodeId directory) {
     const Nanos now = leader_.loop.now();
-    if (pauses_.size() >= kPausesMax) pauses_.clear();
+    thin_out_if_full(pauses_, kPausesMax);
     Pause& pause = pauses_[directory];
     if (now >= pause.until) {
         const bool recurs = now - pause.until < 2 * pause.length;
@@ -139,13 +141,23 @@ bool DirectoryLeases::grant(SessionId session,
             !leases.grantable(session, ino) || !calm)
             return false;
         const bool counted =
-            (leader_.state.has_owner_quotas() || !leader_.state.quotas_over(ino).empty()) &&
-            !planted_bug("metad.log_below_quota");
+            !leader_.format().has(Feature::quota_loans) &&
+            (leader_.state.has_owner_quotas() || !leader_.state.quotas_over(ino).empty());
         if (counted || gates_.bars_lease(session, ino)) return false;
+        // The holder could change the permissions in its log.
+        const InodeId permissions = wire::permission_lease_of(ino);
+        leader_.readers.recall_all_but(session, permissions, now);
+        if (leader_.readers.others_have(session, permissions)) return false;
         leases.grant(session, ino, Lease::write);
     }
     leader_.readers.give(session, ino, now);
     return true;
+}
+
+void DirectoryLeases::add_quotas(InodeId directory, wire::MetaReplyT* page) const {
+    if (planted_bug("metad.log_below_quota")) return;
+    leader_.state.add_quota_states(directory, page);
+    page->quota_epoch = gates_.quota_epoch();
 }
 
 // The directory itself is his alone if no other kernel must hear of its rename or removal.
@@ -162,8 +174,16 @@ void DirectoryLeases::find_alone(const LiveSession& session, wire::MetaReplyT* p
             entry->attr->nlink == 1 && leader_.state.directory_of(ino) == directory;
         if (!one_name && !planted_bug("metad.links_are_alone")) continue;
         if (leases.only_opener(session.id, ino) && leases.grantable(session.id, ino) &&
-            !leases.stranger_may_hold(ino) && !leader_.readers.others_have(session.id, ino))
+            !leases.stranger_may_hold(ino) && !leader_.readers.others_have(session.id, ino)) {
             page->alone.push_back(ino.value);
+            // The session's own recall has marked the file as contended, so the page left it out.
+            const Nanos now = leader_.loop.now();
+            if (leader_.readers.has(session.id, ino) ||
+                !leader_.readers.is_calm(session.id, ino, now))
+                continue;
+            leader_.readers.give(session.id, ino, now);
+            page->kept.push_back(ino.value);
+        }
     }
 }
 

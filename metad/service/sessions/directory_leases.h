@@ -16,7 +16,7 @@
 // A flush ends a private lease; a `sole_writer` mount keeps its lease. Changes, opens and too
 // frequent queries revoke it. Then it is not given for a while, and for longer each time that this
 // recurs [39].
-// None is given below a quota, or while an owner has one: the leader counts each name.
+// Before Feature::quota_loans, none is given below a quota, or while an owner has one.
 // single-thread: the metad loop.
 #pragma once
 
@@ -34,6 +34,11 @@ public:
 
     // Another session may have changes of the inode that it has not sent.
     bool is_covered(SessionId session, InodeId ino) const { return bool(cover(session, ino)); }
+    // Another session has created the directory, and can still make it private.
+    bool is_reserved(SessionId session, InodeId directory) const {
+        const auto created = creators_.find(directory);
+        return created != creators_.end() && created->second != session;
+    }
     // False: none of these is covered. True: a lease is being revoked, and `again` is called after
     // that; there may be another one by then.
     bool revoke_covers(SessionId session, const std::vector<InodeId>& inodes, Task again);
@@ -48,7 +53,9 @@ public:
     void on_mkdir(SessionId session, const wire::MetaReplyT& reply);
     // For a page of a listing, before read leases are given with it. True: he has the lease.
     bool grant(SessionId session, const wire::AttrT& directory, const wire::ReadDirT& op);
-    // After them: adds `alone`.
+    // Tells the holder which quotas apply. A gate ends the lease before any further one does.
+    void add_quotas(InodeId directory, wire::MetaReplyT* page) const;
+    // After the read leases: adds `alone`.
     void find_alone(const LiveSession& session, wire::MetaReplyT* page) const;
 
     // For an Attach: the session keeps only the read leases of inodes that its kernel caches.

@@ -131,6 +131,7 @@ void Gates::open(GatePtr& gate) {
 void Gates::proposed(const wire::MutationOpUnion& op) { moves_ += is_move(op) ? 1 : 0; }
 
 void Gates::applied(const wire::MutationOpUnion& op) {
+    if (const auto* set = op.AsSetXattr(); set && is_quota_limit(set->name)) ++limits_set_;
     if (is_move(op) && --moves_ == 0 && std::ranges::any_of(closed_, &Gate::drains)) wake();
 }
 

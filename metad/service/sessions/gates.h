@@ -46,6 +46,8 @@ public:
     void applied(const wire::MutationOpUnion& op);
 
     bool bars_lease(SessionId session, InodeId ino) const;  // to write; then wait() without a gate
+    // Rises whenever a limit is set, so that mounts know how long they may remember limits.
+    uint64_t quota_epoch() const { return first_number(leader_.term) + limits_set_; }
 
 private:
     std::vector<InodeId> tops_of(const wire::MutationT& mutation) const;
@@ -58,6 +60,7 @@ private:
     std::vector<GatePtr> closed_;
     std::vector<Task> waiting_;  // for any gate, or for the last move
     int moves_ = 0;              // proposed, and not applied
+    uint64_t limits_set_ = 0;
 };
 
 }  // namespace lumeofs::metad

@@ -131,10 +131,25 @@ void OrphanKeeper::propose(wire::ApplyFreeOrphansT command, InodeId page_after) 
     });
 }
 
-void OrphanKeeper::check_closed(SessionId id, InodeId ino) {
-    if (!leader_.state.counts_towards_quota(ino) || may_have_open(id, ino)) return;
+void OrphanKeeper::check_closed(SessionId id, const std::vector<InodeId>& inodes) {
     wire::ApplyFreeOrphansT command;
-    command.closed.emplace_back(ino.value, id.value);
+    for (const InodeId ino : inodes) {
+        if (!leader_.state.counts_towards_quota(ino) || may_have_open(id, ino)) continue;
+        command.closed.emplace_back(ino.value, id.value);
+        if (command.closed.size() == kOrphansPerCommand) end_holds(std::exchange(command, {}));
+    }
+    if (!command.closed.empty()) end_holds(std::move(command));
+}
+
+void OrphanKeeper::check_removed(SessionId id, const wire::BatchT& applied) {
+    std::vector<InodeId> removed;
+    for (const auto& logged : applied.ops) {
+        if (logged->ino != 0 && !logged->op.AsMake()) removed.emplace_back(logged->ino);
+    }
+    check_closed(id, removed);
+}
+
+void OrphanKeeper::end_holds(wire::ApplyFreeOrphansT command) {
     wire::CommandOpUnion op;
     op.Set(std::move(command));
     const uint64_t number = ++closes_;

@@ -25,8 +25,9 @@ public:
     void tick();  // every beat, after the recovery of sessions
     // For a command that may unlink the inode.
     void add_holds(InodeId ino, std::vector<wire::OrphanHold>* holds) const;
-    // The session may have closed the inode. Later commands no longer find it charged to a quota.
-    void check_closed(SessionId id, InodeId ino);
+    // The session may have closed these. Later commands no longer find them charged to a quota.
+    void check_closed(SessionId id, const std::vector<InodeId>& inodes);
+    void check_removed(SessionId id, const wire::BatchT& applied);  // the same for its orphans
     // True if such a change is not applied yet; `go` is called when it is.
     bool defers(const Task& go);
     // A new session replaces those of its mount point that have hung up.
@@ -37,6 +38,7 @@ private:
     bool may_have_open(SessionId id, InodeId ino) const;
     bool compare_holds(InodeId ino, wire::ApplyFreeOrphansT* command) const;  // true: it is held
     void propose(wire::ApplyFreeOrphansT command, InodeId page_after);
+    void end_holds(wire::ApplyFreeOrphansT command);
 
     Leader& leader_;
     const DormantSessions& dormant_;

@@ -141,7 +141,7 @@ TEST_CASE_FIXTURE(OwnedCluster, "owner quota: a claim to save data counts only i
     CHECK(anna.file(own->ino, "saved").is_ok());
 }
 
-TEST_CASE_FIXTURE(OwnedCluster, "owner quota: directory changes are logged unless there is one") {
+TEST_CASE_FIXTURE(OwnedCluster, "owner quota: only an owner near the limit waits for commits") {
     const auto is_logged = [this](const std::string& name) {
         cluster.run_for(3 * kSecond);
         REQUIRE(anna.mkdir(kRootInode, name).is_ok());
@@ -150,8 +150,10 @@ TEST_CASE_FIXTURE(OwnedCluster, "owner quota: directory changes are logged unles
     ask("POST", "/owner-quotas/count");
     CHECK(is_logged("counted"));
     limit("gid", 7, "limit_inodes", "9");
+    CHECK(is_logged("another is limited"));
+    limit("gid", 50, "limit_inodes", "9");
     CHECK(!is_logged("limited"));
-    ask("DELETE", "/owner-quotas", {{"gid", 7}});
+    ask("DELETE", "/owner-quotas", {{"gid", 50}});
     CHECK(is_logged("free"));
 }
 
