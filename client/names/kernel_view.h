@@ -71,6 +71,7 @@ public:
     void wait_at_gate(InodeId dir, Task then) {
         inodes_.at(dir).questions.push_back(std::move(then));
     }
+    bool may_have(InodeId ino) const { return inodes_.contains(ino); }
     void forget_acls();
     std::vector<InodeId> lent() const;  // ascending
     Nanos until_all() const { return until_all_; }

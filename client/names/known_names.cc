@@ -27,7 +27,6 @@ uint64_t KnownNames::mutate(Change change,
                 // The log has changed it meanwhile, before or after this.
                 if (log_.position_of(InodeId{attr->ino}) != 0) cache_.forget(InodeId{attr->ino});
             }
-            drop_if_full();
             done(std::move(answer));
         });
 }
@@ -41,7 +40,12 @@ void KnownNames::write_back_in_log(wire::MutationOpUnion op, MetaDone done) {
     entry.done = [this, done = std::move(done)](MetaAnswer answer) {
         const Errc code = answer.status.code();
         if (code == Errc::nospc || !is_answer(code)) answer.status = Status(Errc::recall);
-        if (answer.status.is_ok() && answer.reply.attr) cache_.update(*answer.reply.attr);
+        if (wire::AttrT* attr = answer.status.is_ok() ? answer.reply.attr.get() : nullptr) {
+            // The outcomes of a batch lack extended attributes, and a write-back changes none.
+            if (const std::optional<Attr> known = cache_.attr(InodeId{attr->ino}))
+                attr->xattrs = known->xattrs.encoded();
+            cache_.update(*attr);
+        }
         done(std::move(answer));
     };
     log_.append(std::move(entry));
@@ -73,18 +77,6 @@ void KnownNames::before_rename(const wire::RenameT& op, const Task& then) {
     }
 }
 
-void KnownNames::drop_if_full() {
-    if (!cache_.full()) return;
-    cache_.close();
-    kernel_.forget_acls();
-    loop_.at(kernel_.until_all(), [this] {
-        meta_.session_request(wire::GiveBackReadT{}, [this](const MetaAnswer&) {
-            cache_.reopen();
-            gave_all_back_();
-        });
-    });
-}
-
 // An answer may be older than the log. Only an unbroken memory of the log's names can tell.
 bool KnownNames::may_learn_names(InodeId dir) const {
     return log_.position_of(dir) == 0 || cache_.is_written(dir);
@@ -102,7 +94,9 @@ void KnownNames::lookup(const Caller& caller,
         const InodeId child{found ? answer.reply.attr->ino : 0};
         if (!found && answer.status.code() != Errc::noent) return;
         if (may_learn_names(parent)) cache_.learn_name(answer.reply, epoch, parent, name, child);
-        if (found) cache_.learn(answer.reply, epoch);
+        if (!found) return;
+        cache_.learn(answer.reply, epoch);
+        cache_.keep_link_target(child, as_text(answer.reply.data));
     };
     // The cache knows each name that the log has changed.
     const bool ahead = cache_.writes(parent) && !cache_.child(parent, name);
@@ -124,7 +118,7 @@ void KnownNames::list(const Caller& caller, const wire::ReadDirT& op, MetaDone d
         const InodeId dir{op.ino};
         cache_.learn(answer.reply, epoch);
         cache_.learn_listing(answer.reply, epoch, dir, may_learn_names(dir));
-        keep_listing(answer, op.cookie);
+        if (epoch == cache_.epoch()) keep_listing(answer, op.cookie);
     };
     ask(caller, op, learn, std::move(done));
 }
@@ -132,16 +126,17 @@ void KnownNames::list(const Caller& caller, const wire::ReadDirT& op, MetaDone d
 // With changes in the log, the attributes of the answer are newer than its names.
 void KnownNames::keep_listing(const MetaAnswer& page, uint64_t cookie) {
     const InodeId dir{page.reply.attr ? page.reply.attr->ino : 0};
-    if (cache_.has(dir) && log_.position_of(dir) == 0) listings_.keep(page.reply, cookie);
+    if (!cache_.has(dir) || log_.position_of(dir) != 0) return;
+    cache_.learn_order(page.reply, cookie);
+    if (on_listing_kept) on_listing_kept(page.reply, cookie);
 }
 
 std::optional<ListedNames> KnownNames::listed(const Caller& caller,
                                               const wire::ReadDirT& op) const {
-    const std::optional<Attr> dir = counts(caller) ? cache_.attr(InodeId{op.ino}) : std::nullopt;
-    std::optional<ListedNames> names = dir ? listings_.behind(*dir, op.cookie) : std::nullopt;
-    const auto lacks_attr = [this](const DirEntry& entry) { return !cache_.attr(entry.ino); };
-    if (names && op.plus && std::ranges::any_of(names->entries, lacks_attr)) return std::nullopt;
-    return names;
+    const KeptListing* listing = counts(caller) ? cache_.listing(InodeId{op.ino}) : nullptr;
+    if (!listing) return std::nullopt;
+    return listing->behind(op.cookie,
+                           [&](InodeId ino) { return !op.plus || cache_.has_attr(ino); });
 }
 
 Nanos KnownNames::lend_attr(const Caller& caller, const Attr& attr) {
@@ -160,14 +155,13 @@ Nanos KnownNames::lend_name(const Caller& caller,
 
 void KnownNames::recall(InodeId ino, uint64_t last_grant, Task obeyed) {
     cache_.recall(ino, last_grant);
-    drop_if_full();
     kernel_.take_back(ino, std::move(obeyed));
     if (cache_.has_changing_names(ino)) kernel_.close_gate(ino);
 }
 
 void KnownNames::forget_all() {
     cache_.clear();
-    listings_.clear();
+    for (InodeId ino : kernel_.lent()) cache_.grants().surplus().insert(ino);  // Attach keeps these
     kernel_.forget_acls();
 }
 

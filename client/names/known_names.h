@@ -15,9 +15,9 @@
 #include <utility>
 
 #include "client/base/types.h"
-#include "client/names/kept_listings.h"
 #include "client/names/kernel_view.h"
 #include "client/names/name_cache.h"
+#include "client/names/name_eviction.h"
 #include "client/names/name_log.h"
 #include "client/rpc/meta_client.h"
 #include "common/env/own_loop.h"
@@ -26,14 +26,18 @@ namespace lumeofs::client {
 
 class KnownNames {
 public:
-    KnownNames(OwnLoop& loop, MetaClient& meta, Task gave_all_back, NameLog::Lost on_lost)
-        : loop_(loop),
-          meta_(meta),
+    KnownNames(OwnLoop& loop,
+               MetaClient& meta,
+               MetadataBudget& budget,
+               NameEviction::Events events,
+               NameLog::Lost on_lost)
+        : meta_(meta),
           log_(loop, meta, std::move(on_lost)),
           kernel_(loop),
-          gave_all_back_(std::move(gave_all_back)) {}
+          eviction_(loop, meta, budget, cache_, log_, kernel_, std::move(events)) {}
 
     NameCache& cache() { return cache_; }
+    NameEviction& eviction() { return eviction_; }
     NameLog& log() { return log_; }
     const NameLog& log() const { return log_; }
     KernelView& kernel() { return kernel_; }
@@ -66,7 +70,8 @@ public:
     void lookup(const Caller& caller, InodeId parent, const std::string& name, MetaDone done);
     void getattr(const Caller& caller, InodeId ino, MetaDone done);
     void list(const Caller& caller, const wire::ReadDirT& op, MetaDone done);
-    void keep_listing(const MetaAnswer& page, uint64_t cookie);  // also of a survey
+    void keep_listing(const MetaAnswer& page, uint64_t cookie);  // a survey was just learnt
+    std::function<void(const wire::MetaReplyT& page, uint64_t cookie)> on_listing_kept;
 
     // --- what is known
     // May it be told? Our leases count, and the leader need not check permissions.
@@ -88,7 +93,6 @@ public:
     // --- the end of read leases
     void recall(InodeId ino, uint64_t last_grant, Task obeyed);
     void forget_all();
-    void drop_if_full();
 
 private:
     template <typename T>
@@ -104,21 +108,18 @@ private:
     using Learn = std::function<void(const MetaAnswer&, uint64_t epoch)>;
     template <typename T>
     void ask(const Caller& caller, T op, Learn learn, MetaDone done, bool ahead = false) {
-        auto answered = [this, learn, epoch = cache_.epoch(), done](MetaAnswer answer) {
+        auto answered = [learn, epoch = cache_.epoch(), done](MetaAnswer answer) {
             learn(answer, epoch);
-            drop_if_full();
             done(std::move(answer));
         };
         meta_.query(caller, std::move(op), answered, ahead);
     }
 
-    OwnLoop& loop_;
     MetaClient& meta_;
     NameCache cache_;
-    KeptListings listings_;
     NameLog log_;
     KernelView kernel_;
-    const Task gave_all_back_;
+    NameEviction eviction_;
 };
 
 }  // namespace lumeofs::client

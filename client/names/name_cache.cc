@@ -7,44 +7,135 @@
 
 #include "client/rpc/convert.h"
 #include "common/base/planted_bug.h"
+#include "common/wire/permission_lease.h"
 
 namespace lumeofs::client {
 namespace {
 
-constexpr size_t kEntriesMax = 256 * 1024;
-constexpr size_t kRecalledMax = 64 * 1024;
+// Heap memory in the containers, with their buckets.
+constexpr size_t kEntryOverheadBytes = 96;
+constexpr size_t kNameNodeBytes = 80;
+constexpr size_t kPlaceNodeBytes = 64;
+
+constexpr size_t kManyNames = 32;
 constexpr size_t kXattrRoom = kMaxXattrListBytes / 2;  // far from each limit of the leader's
 
 size_t room_taken(const wire::SetXattrT& op) { return op.name.size() + 1 + op.value.size(); }
 
 }  // namespace
 
+const NameCache::Contents& NameCache::Entry::contents() const {
+    static const Contents kNone;
+    return stored ? *stored : kNone;
+}
+
+NameCache::Contents& NameCache::Entry::edit() {
+    if (!stored) stored = std::make_unique<Contents>();
+    return *stored;
+}
+
 void NameCache::clear() {
-    ++epoch_;
+    grants_.reset();
     if (places_) places_->clear();
     inodes_.clear();
+    order_.clear();
     names_ = 0;
-    recalled_.clear();
+    set_bytes(0);
 }
 
-void NameCache::close() {
-    clear();
-    closed_ = true;
+// --- memory
+
+NameCache::Entry& NameCache::entry_of(InodeId ino) {
+    const auto [at, fresh] = inodes_.try_emplace(ino);
+    if (fresh) {
+        at->second.position = order_.add(ino);
+        charge(at->second);
+    }
+    return at->second;
 }
 
-void NameCache::reopen() {
-    clear();
-    closed_ = false;
+void NameCache::charge(Entry& entry) {
+    uint64_t size = sizeof(Entry) + kEntryOverheadBytes;
+    if (entry.attr) size += entry.attr->xattrs.heap_bytes();
+    if (const Contents* more = entry.stored.get()) {
+        size += sizeof(Contents) + more->name_bytes + more->listing.heap_bytes() +
+                name_heap_bytes(more->target) +
+                more->names.size() * (kNameNodeBytes + (places_ ? kPlaceNodeBytes : 0));
+    }
+    set_bytes(bytes_ + size - std::exchange(entry.charged_bytes, size));
+    if (size > bytes_ / 2) dominant_ = entry.position->ino;
 }
 
-bool NameCache::full() const { return entries() > kEntriesMax || recalled_.size() > kRecalledMax; }
+void NameCache::set_bytes(uint64_t bytes) {
+    if (std::exchange(bytes_, bytes) != bytes && on_resize_) on_resize_(bytes);
+}
+
+// The entry has protected our own changes against older replies, so those must be void now.
+// Logged changes have no grant number to compare with.
+void NameCache::evict(InodeId ino) {
+    grants_.void_overtaken();
+    if (inodes_.at(ino).cover) grants_.next_epoch();
+    grants_.surplus().insert(ino);
+    forget(ino);
+}
+
+void NameCache::shrink_to(uint64_t most_bytes, size_t most_leases, const Filter& is_busy) {
+    // A directory that keeps growing is always in use, and would displace everything else.
+    if (bytes_ > most_bytes && has(dominant_) && inodes_.at(dominant_).charged_bytes > bytes_ / 2)
+        evict(dominant_);
+    const size_t round = leases();
+    for (size_t i = 0; i < 2 * round && (bytes_ > most_bytes || leases() > most_leases); ++i) {
+        const InodeId ino = order_.next_victim();
+        const Entry& entry = inodes_.at(ino);
+        // Names are smaller than attributes, and suffice to reopen a cached file.
+        const size_t names = entry.contents().names.size();
+        const bool is_valuable = is_written(ino) ||
+                                 (names > 1 && order_.is_recent(entry.position)) ||
+                                 (names >= kManyNames && names_ < 2 * leases());
+        if (!is_busy(ino) && (!is_valuable || i >= round)) evict(ino);
+    }
+}
+
+void NameCache::evict_unused(Nanos time, const Filter& is_busy) {
+    for (InodeId ino : order_.unused_for(time)) {
+        if (!is_busy(ino) && !leased_under(ino)) evict(ino);
+    }
+}
 
 // --- asking
 
 std::optional<Attr> NameCache::attr(InodeId ino) const {
-    if (changing_.contains(ino)) return std::nullopt;
     auto it = inodes_.find(ino);
-    return it == inodes_.end() ? std::nullopt : it->second.attr;
+    if (it == inodes_.end() || is_changing(ino)) return std::nullopt;
+    order_.use(it->second.position);
+    return it->second.attr;
+}
+
+bool NameCache::has_attr(InodeId ino) const {
+    auto it = inodes_.find(ino);
+    return it != inodes_.end() && it->second.attr && !is_changing(ino);
+}
+
+const std::string* NameCache::link_target(InodeId ino) const {
+    const std::string* target = attr(ino) ? &inodes_.at(ino).contents().target : nullptr;
+    return target && !target->empty() ? target : nullptr;
+}
+
+const KeptListing* NameCache::listing(InodeId dir) const {
+    const std::optional<Attr> now = attr(dir);
+    const KeptListing* names = now ? &inodes_.at(dir).contents().listing : nullptr;
+    return names && names->is_current(*now) ? names : nullptr;
+}
+
+std::optional<uint64_t> NameCache::unlisted_from(InodeId dir) const {
+    auto it = inodes_.find(dir);
+    if (it == inodes_.end()) return 0;
+    return it->second.complete ? std::nullopt : std::optional(it->second.contents().listed_to);
+}
+
+InodeId NameCache::listed_parent(InodeId dir) const {
+    auto it = inodes_.find(dir);
+    return it == inodes_.end() || dir == kRootInode ? InodeId{} : it->second.parent;
 }
 
 Attr* NameCache::kept_attr(InodeId ino) {
@@ -55,9 +146,11 @@ Attr* NameCache::kept_attr(InodeId ino) {
 std::optional<InodeId> NameCache::child(InodeId parent, const std::string& name) const {
     auto it = inodes_.find(parent);
     if (it == inodes_.end()) return std::nullopt;
-    auto entry = it->second.names.find(name);
-    const bool known = entry != it->second.names.end();
-    if (!known && !it->second.complete) return std::nullopt;
+    order_.use(it->second.position);
+    const auto& names = it->second.contents().names;
+    auto entry = names.find(name);
+    const bool known = entry != names.end();
+    if (!known && (!it->second.complete || name == "." || name == "..")) return std::nullopt;
     if (!changing_names_.empty() && changing_names_.contains({parent, name})) return std::nullopt;
     return known ? entry->second : InodeId{};
 }
@@ -77,9 +170,7 @@ InodeId NameCache::parent_of(InodeId dir) const {
     const auto place = places_->lower_bound({dir, {}, {}});
     if (place != places_->end() && place->child == dir && is_settled(*place)) return place->parent;
     // A rename of ours may move a directory whose name we do not know.
-    if (dir == kRootInode || renames_ > 0) return {};
-    const auto own = inodes_.find(dir);
-    return own == inodes_.end() ? InodeId{} : own->second.parent;
+    return renames_ > 0 ? InodeId{} : listed_parent(dir);
 }
 
 bool NameCache::leads(InodeId top, InodeId ino) const {
@@ -98,10 +189,12 @@ bool NameCache::leads(InodeId top, InodeId ino) const {
 
 void NameCache::locate(const std::vector<InodeId>& inodes,
                        std::map<InodeId, Location>* found) const {
+    const std::set<InodeId> wanted(inodes.begin(), inodes.end());
     std::unordered_map<InodeId, Place> all;
     for (const auto& [dir, entry] : inodes_) {
-        for (const auto& [name, ino] : entry.names) {
+        for (const auto& [name, ino] : entry.contents().names) {
             if (!ino || name == "." || name == "..") continue;
+            if (!wanted.contains(ino) && !(has(ino) && inodes_.at(ino).stored)) continue;
             const Place place{ino, dir, name};
             Place& first = all.try_emplace(ino, place).first->second;
             first = std::min(first, place);  // independent of hash order
@@ -118,39 +211,60 @@ void NameCache::locate(const std::vector<InodeId>& inodes,
 // --- answers
 
 bool NameCache::kept(const wire::MetaReplyT& reply, InodeId ino) const {
-    if (closed_) return false;
-    if (std::find(reply.kept.begin(), reply.kept.end(), ino.value) == reply.kept.end()) {
-        return false;
-    }
-    auto recalled = recalled_.find(ino);
-    return recalled == recalled_.end() || reply.grant_number > recalled->second;
+    return std::ranges::find(reply.kept, ino.value) != reply.kept.end() &&
+           grants_.counts(reply.grant_number, ino);
 }
 
 void NameCache::keep_attr(const wire::AttrT& attr) {
-    Entry& known = inodes_[InodeId{attr.ino}];
+    // The older times under a permission lease must not replace those that the kernel is lent now.
+    const InodeId permissions = wire::permission_lease_of(InodeId{attr.ino});
+    if (S_ISDIR(attr.mode) && permissions.value != attr.ino && has(permissions)) {
+        grants_.surplus().insert(permissions);
+        forget(permissions);
+    }
+    Entry& known = entry_of(InodeId{attr.ino});
     if (known.attr && known.attr->version > attr.version) return;
     known.attr = to_attr(attr);
     known.parent = InodeId{S_ISDIR(attr.mode) ? attr.parent : 0};
     known.is_inline = attr.is_inline;
     known.truncate_generation = attr.truncate_generation;
+    charge(known);
+}
+
+void NameCache::keep_link_target(InodeId ino, std::string_view target) {
+    const Attr* link = target.empty() ? nullptr : kept_attr(ino);
+    if (!link || !S_ISLNK(link->mode)) return;
+    Entry& entry = inodes_.at(ino);
+    entry.edit().target = target;
+    charge(entry);
 }
 
 void NameCache::keep_name(InodeId parent, const std::string& name, InodeId child) {
     if (places_) forget_name(parent, name);
-    const auto [entry, fresh] = inodes_[parent].names.insert_or_assign(name, child);
-    if (fresh) ++names_;
+    Entry& dir = entry_of(parent);
+    const auto [entry, fresh] = dir.edit().names.insert_or_assign(name, child);
+    if (fresh) {
+        ++names_;
+        dir.edit().name_bytes += name_heap_bytes(name);
+        charge(dir);
+    }
     if (places_ && child && name != "." && name != "..")
         places_->insert({child, parent, entry->first});
 }
 
 void NameCache::keep_if_unknown(InodeId parent, const std::string& name, InodeId child) {
-    const Entry& dir = inodes_[parent];
-    if (!dir.complete && !dir.names.contains(name)) keep_name(parent, name, child);
+    const Entry& dir = entry_of(parent);
+    if (!dir.complete && !dir.contents().names.contains(name)) keep_name(parent, name, child);
 }
 
 void NameCache::learn(const wire::MetaReplyT& reply, uint64_t epoch) {
-    if (epoch != epoch_ || reply.kept.empty()) return;
+    if (!grants_.receive(reply, epoch)) return;
     if (reply.attr && kept(reply, InodeId{reply.attr->ino})) keep_attr(*reply.attr);
+    if (reply.attr && kept(reply, wire::permission_lease_of(InodeId{reply.attr->ino}))) {
+        wire::AttrT permissions = *reply.attr;
+        permissions.ino = wire::permission_lease_of(InodeId{permissions.ino}).value;
+        keep_attr(permissions);
+    }
     for (const auto& changed : reply.changed) {
         if (changed->mode != 0 && kept(reply, InodeId{changed->ino})) keep_attr(*changed);
     }
@@ -161,22 +275,39 @@ void NameCache::learn_name(const wire::MetaReplyT& reply,
                            InodeId parent,
                            const std::string& name,
                            InodeId child) {
-    if (epoch == epoch_ && kept(reply, parent)) keep_if_unknown(parent, name, child);
+    if (grants_.receive(reply, epoch) && kept(reply, parent)) keep_if_unknown(parent, name, child);
 }
 
 void NameCache::learn_listing(const wire::MetaReplyT& reply,
                               uint64_t epoch,
                               InodeId dir,
                               bool names) {
-    if (epoch != epoch_ || closed_) return;
+    if (!grants_.receive(reply, epoch)) return;
     names = names && kept(reply, dir);
     const std::set<uint64_t> listed(reply.kept.begin(), reply.kept.end());
     for (const auto& entry : reply.entries) {
-        if (names) keep_if_unknown(dir, entry->name, InodeId{entry->ino});
-        auto recalled = recalled_.find(InodeId{entry->ino});
-        const bool late = recalled != recalled_.end() && reply.grant_number <= recalled->second;
-        if (entry->attr && listed.contains(entry->ino) && !late) keep_attr(*entry->attr);
+        const InodeId ino{entry->ino};
+        if (names) keep_if_unknown(dir, entry->name, ino);
+        if (entry->attr && listed.contains(ino.value) && grants_.counts(reply.grant_number, ino)) {
+            keep_attr(*entry->attr);
+            keep_link_target(ino, as_text(entry->target));
+        }
     }
+}
+
+// Under one lease only our own changes come between the pages, and those update the names.
+void NameCache::learn_order(const wire::MetaReplyT& page, uint64_t cookie) {
+    const InodeId dir{page.attr->ino};
+    const Attr* now = kept(page, dir) ? kept_attr(dir) : nullptr;
+    if (!now || now->version != page.attr->version) return;
+    Entry& entry = inodes_.at(dir);
+    Contents& contents = entry.edit();
+    contents.listing.keep(page, cookie);
+    charge(entry);
+    if (cookie > contents.listed_to) return;
+    if (!page.entries.empty())
+        contents.listed_to = std::max(contents.listed_to, page.entries.back()->cookie);
+    entry.complete |= page.at_end;
 }
 
 // --- directories that we write
@@ -208,8 +339,9 @@ bool NameCache::is_alone(InodeId ino) const {
 
 bool NameCache::is_empty(InodeId dir) const {
     const Entry& entry = inodes_.at(dir);
-    return entry.complete &&
-           std::ranges::none_of(entry.names, [](const auto& name) { return bool(name.second); });
+    return entry.complete && std::ranges::none_of(entry.contents().names, [](const auto& name) {
+               return bool(name.second);
+           });
 }
 
 bool NameCache::has_room_for(const wire::SetXattrT& op) const {
@@ -227,10 +359,11 @@ bool NameCache::learn_survey(const wire::MetaReplyT& page,
                              uint64_t epoch,
                              InodeId dir,
                              bool first) {
-    if (epoch != epoch_ || !page.attr || !kept(page, dir)) return false;
+    if (!grants_.receive(page, epoch) || !page.attr || !kept(page, dir)) return false;
     if (first ? is_changing(dir) : !is_written(dir)) return false;
     keep_attr(*page.attr);
     if (first) set_cover(dir, dir);
+    recall(wire::permission_lease_of(dir), page.grant_number);  // the log may change them
     learn_listing(page, epoch, dir, true);
     const std::set<uint64_t> alone(page.alone.begin(), page.alone.end());
     bool& seen_elsewhere = inodes_.at(dir).seen_elsewhere;
@@ -250,7 +383,7 @@ void NameCache::stop_writing(InodeId dir) {
 }
 
 void NameCache::add_made(const Attr& attr, InodeId parent) {
-    Entry& entry = inodes_[attr.ino];
+    Entry& entry = entry_of(attr.ino);
     entry.attr = attr;
     entry.is_inline = S_ISREG(attr.mode);
     entry.complete = S_ISDIR(attr.mode);
@@ -281,7 +414,12 @@ void NameCache::follow(const wire::MutationOpUnion& op, InodeId subject, InodeId
             keep_name(one.parent, name, InodeId{});
         }
     }
-    if (const auto* set = op.AsSetXattr()) inodes_.at(subject).xattr_room -= room_taken(*set);
+    if (const auto* set = op.AsSetXattr()) {
+        size_t& room = inodes_.at(subject).xattr_room;
+        room -= std::min(room, room_taken(*set));
+    }
+    if (const auto* make = op.AsMake()) keep_link_target(subject, make->target);
+    charge(inodes_.at(subject));
     if (victim && inodes_.at(victim).attr->nlink == 0) forget(victim);
 }
 
@@ -293,7 +431,8 @@ void NameCache::update(const wire::AttrT& attr) {
 
 NameChange NameCache::begin(const wire::MutationOpUnion& op) {
     NameChange change;
-    change.epoch = epoch_;
+    change.epoch = epoch();
+    change.changes_other_names = op.AsMirrorStep() != nullptr;
     const wire::Footprint print = wire::footprint_of(op);
     change.inodes = print.inodes;
     for (const wire::Footprint::Name& one : print.names) {
@@ -338,13 +477,17 @@ void NameCache::end(NameChange change, const MetaAnswer& answer) {
                        child(change.names[1].parent, change.names[1].name) == change.move->to;
     const wire::MetaReplyT& reply = answer.reply;
     if (reply.attr) change.inodes.push_back(InodeId{reply.attr->ino});
-    for (const auto& changed : reply.changed) change.inodes.push_back(InodeId{changed->ino});
+    for (const auto& changed : reply.changed) {
+        const InodeId ino = change.inodes.emplace_back(changed->ino);
+        if (changed->mode != 0 && has(ino) && !kept(reply, ino)) grants_.surplus().insert(ino);
+    }
+    const bool counts = grants_.receive(reply, change.epoch);
     for (InodeId ino : change.inodes) {
-        if (change.epoch != epoch_ || !kept(reply, ino)) forget(ino);
+        if (!counts || !kept(reply, ino) || change.changes_other_names) forget(ino);
         // A file may have a name in another directory now.
         if (!change.names.empty() && !is_written(ino)) stop_writing(ino);
     }
-    if (change.epoch != epoch_) return;
+    if (!counts) return;
     if (moved) change.names[0].after = NameChange::After::absent;
     learn(reply, change.epoch);
     const InodeId ino{reply.attr ? reply.attr->ino : 0};
@@ -354,41 +497,47 @@ void NameCache::end(NameChange change, const MetaAnswer& answer) {
         if (after == NameChange::After::absent) keep_name(parent, name, InodeId{});
         if (after == NameChange::After::changed && ino) keep_name(parent, name, ino);
         if (after != NameChange::After::unknown) continue;
-        inodes_[parent].complete = false;
+        Entry& dir = entry_of(parent);
+        dir.complete = false;
+        if (dir.stored) dir.stored->listed_to = 0;
         stop_writing(parent);  // a survey that is under way may be past that name
     }
     // Nobody knew of it before this answer, so its lease began while it was empty. The answer of a
     // repeated request may be from any time before.
     if (change.makes_directory && ino && answer.tries == 1 && kept(reply, ino)) {
-        inodes_[ino].complete = true;
+        entry_of(ino).complete = true;
     }
 }
 
 void NameCache::forget_name(InodeId parent, const std::string& name) {
     auto it = inodes_.find(parent);
     if (it == inodes_.end()) return;
-    const auto entry = it->second.names.find(name);
-    if (entry == it->second.names.end()) return;
+    const auto entry = it->second.contents().names.find(name);
+    if (entry == it->second.contents().names.end()) return;
     if (places_) places_->erase({entry->second, parent, name});
-    it->second.names.erase(entry);
+    it->second.edit().name_bytes -= name_heap_bytes(name);
+    it->second.edit().names.erase(entry);
     --names_;
+    charge(it->second);
 }
 
 void NameCache::forget(InodeId ino) {
     auto it = inodes_.find(ino);
     if (it == inodes_.end()) return;
     if (places_) {
-        for (const auto& [name, child] : it->second.names) places_->erase({child, ino, name});
+        for (const auto& [name, child] : it->second.contents().names)
+            places_->erase({child, ino, name});
     }
-    names_ -= it->second.names.size();
+    names_ -= it->second.contents().names.size();
+    order_.remove(it->second.position);
+    set_bytes(bytes_ - it->second.charged_bytes);
     inodes_.erase(it);
 }
 
 void NameCache::recall(InodeId ino, uint64_t last_grant) {
     if (planted_bug("client.keep_recalled_names")) return;
     forget(ino);
-    uint64_t& last = recalled_[ino];
-    last = std::max(last, last_grant);
+    grants_.recall(ino, last_grant);
 }
 
 }  // namespace lumeofs::client

@@ -2,20 +2,19 @@
 // NameCache: attributes and names that this client may keep, under read leases.
 //
 // An entry exists only while the leader counts us as a reader of its inode: a reply lists what may
-// be kept, a recall takes it away. Three rules keep late messages harmless:
-//   - replies with leases have numbers, and a recall names the last one sent: what it says of the
-//     recalled inode is not kept if it comes after the recall [27 grant after its recall];
-//   - clear() (before an Attach, at the end of the session) begins a new epoch, and a reply is kept
-//     only in the epoch in which its request was made: nothing of an earlier leader gets in;
-//   - while a change of our own is under way nothing is said of what it touches: another client may
-//     have seen the new state already, and nobody may see the old one after that (I7).
+// be kept (read_grants.h), a recall takes it away. Any entry may be evicted at any time.
+// While a change of our own is under way nothing is said of what it touches: another client may
+// have seen the new state already, and nobody may see the old one after that (I7).
 // Of a directory that we write it is ahead of the leader: it has the changes of the name log. So an
 // answer never changes a name that is known. When it forgets the directory, we write it no more.
 // The owner asks only while its lease time runs.
+// NameCache is large on purpose: all that a lease covers is in one entry, and ends with it.
 // single-thread: the loop.
 #pragma once
 
+#include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -25,6 +24,9 @@
 #include <vector>
 
 #include "client/base/types.h"
+#include "client/names/eviction_order.h"
+#include "client/names/kept_listing.h"
+#include "client/names/read_grants.h"
 #include "client/rpc/meta_client.h"
 #include "common/wire/footprint.h"
 #include "common/wire/messages.h"
@@ -45,6 +47,7 @@ struct NameChange {
     bool makes_directory = false;
     bool renames = false;
     bool removes_blindly = false;
+    bool changes_other_names = false;  // in `inodes`
     // A rename that surely moves its first name to its second, if they still mean these at the end.
     struct Move {
         InodeId from, to;
@@ -54,7 +57,10 @@ struct NameChange {
 
 class NameCache {
 public:
-    uint64_t epoch() const { return epoch_; }
+    using Filter = std::function<bool(InodeId)>;
+
+    ReadGrants& grants() { return grants_; }
+    uint64_t epoch() const { return grants_.epoch(); }
     void clear();
 
     // nullopt: not known.
@@ -62,6 +68,12 @@ public:
     Attr* kept_attr(InodeId ino);  // or null; to set the atime
     // nullopt: not known; InodeId{}: there is no such name.
     std::optional<InodeId> child(InodeId parent, const std::string& name) const;
+    const std::string* link_target(InodeId ino) const;  // or null
+    const KeptListing* listing(InodeId dir) const;      // null unless it is current
+    // The cookie after which names may be unknown; nullopt: all are known.
+    std::optional<uint64_t> unlisted_from(InodeId dir) const;
+    InodeId listed_parent(InodeId dir) const;  // from its attributes; 0: not known
+    bool has_attr(InodeId ino) const;          // unlike attr(), this does not count as a use
 
     bool has(InodeId ino) const { return inodes_.contains(ino); }  // and so its read lease
     bool is_changing(InodeId ino) const { return changing_.contains(ino); }
@@ -100,6 +112,9 @@ public:
                     const std::string& name,
                     InodeId child);
     void learn_listing(const wire::MetaReplyT& reply, uint64_t epoch, InodeId dir, bool names);
+    // After learn_listing() of its names. Requires: the name log has nothing of the directory.
+    void learn_order(const wire::MetaReplyT& page, uint64_t cookie);
+    void keep_link_target(InodeId ino, std::string_view target);  // it never changes
 
     // Around each mutation of ours.
     NameChange begin(const wire::MutationOpUnion& op);
@@ -110,17 +125,30 @@ public:
     void forget(InodeId ino);
 
     size_t entries() const { return inodes_.size() + names_; }
-    bool full() const;
-    // Drops everything and keeps nothing more until reopen(): the leader is being told, and what it
-    // grants before it knows it may count as dropped.
-    void close();
-    void reopen();
+    size_t leases() const { return inodes_.size(); }
+
+    // --- eviction; the leases become surplus
+    uint64_t bytes() const { return bytes_; }
+    void on_resize(std::function<void(uint64_t bytes)> tell) { on_resize_ = std::move(tell); }
+    void set_time(Nanos now) { order_.set_time(now); }
+    void shrink_to(uint64_t most_bytes, size_t most_leases, const Filter& is_busy);
+    void evict_unused(Nanos time, const Filter& is_busy);
 
 private:
+    // Of a directory or a symbolic link.
+    struct Contents {
+        std::unordered_map<std::string, InodeId> names;
+        size_t name_bytes = 0;
+        uint64_t listed_to = 0;  // `names` has every entry up to this cookie
+        KeptListing listing;
+        std::string target;
+    };
     struct Entry {
         std::optional<Attr> attr;
         InodeId parent;  // of a directory, with its attributes
-        std::unordered_map<std::string, InodeId> names;
+        std::unique_ptr<Contents> stored;
+        EvictionOrder::Position position;
+        uint64_t charged_bytes = 0;
         bool complete = false;  // a directory that has no other names than these
         bool is_inline = false;
         uint64_t truncate_generation = 0;
@@ -130,11 +158,14 @@ private:
         uint64_t tenure = 0;
         InodeId cover;
         bool seen_elsewhere = false;  // a directory that other kernels may have
+
+        const Contents& contents() const;
+        Contents& edit();
     };
 
     struct Place {
         InodeId child, parent;
-        std::string_view name;  // a key of Entry::names
+        std::string_view name;  // a key of Contents::names
         auto operator<=>(const Place&) const = default;
     };
 
@@ -146,9 +177,16 @@ private:
     void keep_if_unknown(InodeId parent, const std::string& name, InodeId child);
     void forget_name(InodeId parent, const std::string& name);
     void set_cover(InodeId ino, InodeId dir);
+    Entry& entry_of(InodeId ino);  // creates it
+    void charge(Entry& entry);     // after its size has changed
+    void set_bytes(uint64_t bytes);
+    void evict(InodeId ino);
 
-    uint64_t epoch_ = 1;
-    bool closed_ = false;
+    ReadGrants grants_;
+    EvictionOrder order_;
+    uint64_t bytes_ = 0;
+    std::function<void(uint64_t)> on_resize_;
+    InodeId dominant_;  // the last entry that took over half of the bytes
     std::unordered_map<InodeId, Entry> inodes_;
     size_t names_ = 0;
     std::optional<std::set<Place>> places_;  // of all names that exist
@@ -157,7 +195,6 @@ private:
     int blind_removals_ = 0;                 // of directories that we do not know by that name
     uint64_t last_tenure_ = 0;
     std::multiset<std::pair<InodeId, std::string>> changing_names_;
-    std::map<InodeId, uint64_t> recalled_;  // the last grant that its last recall has named
 };
 
 }  // namespace lumeofs::client

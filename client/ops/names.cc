@@ -114,7 +114,9 @@ std::optional<Attr> Names::known(const Caller& caller, InodeId parent, const std
     if (!known_.counts(caller) || name == "." || name == "..") return std::nullopt;
     const InodeId child = known_.child(parent, name).value_or(InodeId{});
     const auto attr = child ? attributes_.known(caller, child) : std::nullopt;
-    return attr ? std::optional(attributes_.lent(caller, *attr, parent, name)) : std::nullopt;
+    if (!attr) return std::nullopt;
+    prefetch_.on_hit(caller, parent);
+    return attributes_.lent(caller, *attr, parent, name);
 }
 
 InodeId Names::way_into_view(InodeId parent, const std::string& name) {
@@ -132,6 +134,12 @@ void Names::lookup(const Caller& caller, InodeId parent, const std::string& name
             entry.code() == Errc::noent ? attributes_.getattr(caller, view, done) : done(entry);
         };
     }
+    if (!prefetch_.is_fetching(parent) || known_.child(parent, name) == InodeId{})
+        return find(caller, parent, name, std::move(done));
+    prefetch_.after_fetch(parent, [=, this] { find(caller, parent, name, done); });
+}
+
+void Names::find(const Caller& caller, InodeId parent, const std::string& name, Done<Attr> done) {
     const auto child = known_.counts(caller) ? known_.child(parent, name) : std::nullopt;
     if (child && !*child) return done(Errc::noent);
     if (child && (inodes_.find(*child) || known_.attr(*child))) {
@@ -142,6 +150,14 @@ void Names::lookup(const Caller& caller, InodeId parent, const std::string& name
     }
     known_.lookup(caller, parent, name, [=, this](const MetaAnswer& answer) {
         const InodeId ino{answer.reply.attr ? answer.reply.attr->ino : 0};
+        using Miss = ListingPrefetch::Miss;
+        if (answer.status.code() == Errc::noent) {
+            prefetch_.on_miss(caller, parent, Miss::absent_name);
+        } else if (known_.cache().has_attr(ino)) {
+            const bool is_listed = child && known_.cache().listing(parent);
+            prefetch_.on_miss(
+                caller, parent, is_listed ? Miss::only_attributes : Miss::existing_name);
+        }
         const InodePtr inode = answer.status.is_ok() ? inodes_.find(ino) : nullptr;
         // Our last commit is under way: only after it do we know how large the file is.
         if (inode && inode->lease.releasing()) return attributes_.getattr(caller, ino, done);
@@ -215,10 +231,14 @@ void Names::make(const Caller& caller, wire::MakeT op, Done<Attr> done) {
 }
 
 void Names::readlink(const Caller& caller, InodeId ino, Done<std::string> done) {
+    if (const std::string* target = known_.cache().link_target(ino);
+        target && known_.counts(caller))
+        return done(*target);
     wire::ReadLinkT op;
     op.ino = ino.value;
-    meta_.query(caller, op, [done = std::move(done)](const MetaAnswer& answer) {
+    meta_.query(caller, op, [this, ino, done = std::move(done)](const MetaAnswer& answer) {
         if (!answer.status.is_ok()) return done(answer.status);
+        known_.cache().keep_link_target(ino, as_text(answer.reply.data));
         done(std::string(answer.reply.data.begin(), answer.reply.data.end()));
     });
 }
@@ -275,14 +295,27 @@ void Names::releasedir(HandleId id) {
     if (dir && dir->is_dir()) inodes_.close_handle(id);
 }
 
-// Attributes must not be older than the request that they answer. Those of entries that were kept
-// are looked up in the cache when their turn comes, and an entry may go without.
 void Names::readdir(const Caller& caller,
                     const HandlePtr& dir,
                     uint64_t cookie,
                     uint32_t max_bytes,
                     bool plus,
                     Done<DirPage> done) {
+    if (cookie == 0) prefetch_.on_listing(caller, dir->ino, true);
+    if (!prefetch_.is_fetching(dir->ino) || !dir->listing->entries.empty())
+        return read_page(caller, dir, cookie, max_bytes, plus, std::move(done));
+    prefetch_.after_fetch(dir->ino,
+                          [=, this] { read_page(caller, dir, cookie, max_bytes, plus, done); });
+}
+
+// Attributes must not be older than the request that they answer. Those of entries that were kept
+// are looked up in the cache when their turn comes, and an entry may go without.
+void Names::read_page(const Caller& caller,
+                      const HandlePtr& dir,
+                      uint64_t cookie,
+                      uint32_t max_bytes,
+                      bool plus,
+                      Done<DirPage> done) {
     Listing& listing = *dir->listing;
     DirPage page;
     if (cookie < 1) page.entries.push_back(dot(dir->ino, ".", 1));
@@ -325,6 +358,7 @@ void Names::readdir(const Caller& caller,
     known_.list(caller, op, [=, this](const MetaAnswer& got) mutable {
         if (!got.status.is_ok()) return done(got.status);
         dir->listing->kept = !got.reply.kept.empty();
+        if (cookie == 0) prefetch_.on_listing(caller, dir->ino, false);
         take(names_of(got.reply, dir->ino), true);
     });
 }

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "client/inode/inodes.h"
-#include "client/names/known_names.h"
+#include "client/names/listing_prefetch.h"
 #include "client/ops/attributes.h"
 #include "client/ops/open_files.h"
 #include "client/rpc/meta_client.h"
@@ -35,6 +35,7 @@ public:
     void start(const std::string& subdir, StatusDone done);
     void set_root(InodeId root);
     InodeId root() const { return root_; }
+    void tick() { prefetch_.tick(); }
 
     // See Vfs::is_inside(). Here an inode that is gone is Errc::noent.
     bool is_inside(InodeId ino) const;
@@ -71,6 +72,14 @@ public:
 
 private:
     InodeId way_into_view(InodeId parent, const std::string& name);  // 0: the name is none
+    // Like lookup() and readdir(), but these wait for no prefetch.
+    void find(const Caller& caller, InodeId parent, const std::string& name, Done<Attr> done);
+    void read_page(const Caller& caller,
+                   const HandlePtr& dir,
+                   uint64_t cookie,
+                   uint32_t max_bytes,
+                   bool plus,
+                   Done<DirPage> done);
     void learn_path(InodeId ino, const std::string& path);
     ListedNames names_of(const wire::MetaReplyT& page, InodeId dir) const;
     void end_linger(uint64_t parent, const std::string& name);
@@ -82,6 +91,7 @@ private:
     Attributes& attributes_;
     OpenFiles& files_;
     const ClientOptions& options_;
+    ListingPrefetch prefetch_{known_};
     InodeId root_ = kRootInode;
     bool learning_path_ = false;
     int paths_to_skip_ = 0;

@@ -107,7 +107,7 @@ void init(void* session, fuse_conn_info* connection) {
                       FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_EXPORT_SUPPORT |
                       FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO | FUSE_CAP_HANDLE_KILLPRIV |
                       FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_IOCTL_DIR |
-                      FUSE_CAP_DONT_MASK;
+                      FUSE_CAP_DONT_MASK | FUSE_CAP_CACHE_SYMLINKS;
     if (static_cast<Session*>(session)->options().acl) wanted |= FUSE_CAP_POSIX_ACL;
     // Everything else that libfuse switches on by itself is off: splice costs more than it gains,
     // and the kernel's write-back cache would ignore sizes that other clients commit.

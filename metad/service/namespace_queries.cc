@@ -4,15 +4,18 @@
 
 #include <algorithm>
 
-#include "common/base/inode_flags.h"
+#include "common/base/acl.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
+#include "common/wire/permission_lease.h"
 #include "common/wire/views.h"
 #include "metad/service/leader/addresses.h"
 #include "metad/service/leader/cluster_space.h"
+#include "metad/service/leader/preload.h"
 #include "metad/service/mirror_service.h"
 #include "metad/service/sessions/export_guard.h"
+#include "metad/service/sessions/page_recall.h"
 
 namespace lumeofs::metad {
 
@@ -22,6 +25,13 @@ struct NamespaceService::Asked {
     Trace trace;
     std::set<InodeId> flushed = {};  // directories whose writers have sent their logs for it
     bool overtaken = false;          // its name changed during a wait, and could do so for ever
+    bool readers_recalled = false;
+    // The state's answer, valid only within the call of query() that has read it.
+    std::optional<wire::MetaReplyT> rows = {};
+
+    wire::MetaReplyT take_rows(StateMachine& state) {
+        return rows ? *std::exchange(rows, std::nullopt) : state.query(query);
+    }
 };
 
 void NamespaceService::handle_query(const RpcPeer& peer, const RpcRequest& request) {
@@ -59,14 +69,17 @@ InodeId NamespaceService::target_of(const wire::QueryT& query) {
         }
         case wire::QueryOp::GetAttr: return InodeId{query.op.AsGetAttr()->ino};
         case wire::QueryOp::GetLayout: return InodeId{query.op.AsGetLayout()->ino};
+        case wire::QueryOp::GetXattr:  // the ACL shows a mode that the writer may have buffered
+            return InodeId{query.op.AsGetXattr()->name == kAclName ? query.op.AsGetXattr()->ino
+                                                                   : 0};
         case wire::QueryOp::ReadDir:  // leaves the attributes of such inodes out
         case wire::QueryOp::ReadLink:
-        case wire::QueryOp::GetXattr:
         case wire::QueryOp::ListXattr:
         case wire::QueryOp::StatFs:
         case wire::QueryOp::GetPath:
         case wire::QueryOp::GetNodes:
         case wire::QueryOp::AskMirror:
+        case wire::QueryOp::GetTreeJobs:
         case wire::QueryOp::NONE: break;
     }
     return InodeId{};
@@ -77,16 +90,19 @@ InodeId NamespaceService::target_of(const wire::QueryT& query) {
 // another inode after the wait starts over.
 void NamespaceService::query(const std::shared_ptr<Asked>& asked) {
     const SessionId session{asked->query.session};
-    if (is_for_mirror(asked) || is_refused(*asked)) return;
-    if (asked->query.view != wire::kLiveView)
-        return send(*asked, leader_.state.query(asked->query));
+    if (is_for_mirror(asked) || !read_rows(asked) || is_refused(*asked)) return;
+    if (asked->query.view != wire::kLiveView) return send(*asked, asked->take_rows(leader_.state));
     const InodeId target = asked->trace.ino = target_of(asked->query);
     if (waits_for_logs(asked, target)) return;
+    if (asked->query.op.AsReadDir() && !std::exchange(asked->readers_recalled, true) &&
+        recall_page_readers(leader_, asked->query, [this, asked] { query(asked); }))
+        return;
     if (!target || asked->flushed.contains(target) ||
         !leader_.leases.written_by_other(session, target)) {
         return answer_query(*asked, nullptr);
     }
     leader_.requests->mark(asked->trace, &TimeParts::queue);
+    asked->rows.reset();
     auto go_on = leader_.guarded([this, asked, target](const wire::AttrT* shown) {
         leader_.requests->mark(asked->trace, &TimeParts::recall);
         if (target_of(asked->query) != target) {
@@ -103,11 +119,30 @@ void NamespaceService::query(const std::shared_ptr<Asked>& asked) {
         session, target, Claim::flush, leader_.loop.now(), [go_on]() mutable { go_on(nullptr); });
 }
 
+// False: the query starts over when the missing pages are in memory.
+bool NamespaceService::read_rows(const std::shared_ptr<Asked>& asked) {
+    wire::QueryT& query = asked->query;
+    if (query.op.AsGetNodes()) return true;
+    const auto read = [&] {
+        const SessionId session{query.session};
+        touch_inode(leader_, session, wire::subject_of(query.op));
+        asked->rows = leader_.state.query(query);
+        ExportGuard(leader_, session).add_xattrs(&*asked->rows);
+    };
+    if (leader_.state.try_read(read, leader_.guarded([this, asked] { this->query(asked); })))
+        return true;
+    // A slow listing ends with the entries that are loaded, well before its client times out.
+    auto* list = query.op.AsReadDir();
+    if (list && leader_.loop.now() - asked->trace.began > kSecond) list->max_bytes /= 2;
+    return false;
+}
+
 // True: the mirror has answered it, or it waits for a cut. A file that the asker still has a lease
 // of is as it was before; and the recall of that lease may wait for this very read [57].
 bool NamespaceService::is_for_mirror(const std::shared_ptr<Asked>& asked) {
     const SessionId session{asked->query.session};
     if (const auto* question = asked->query.op.AsAskMirror()) {
+        if (!mirror_.preload(session, *question, [this, asked] { query(asked); })) return true;
         Result<Bytes> answer = mirror_.answer(session, *question);
         wire::MetaReplyT reply;
         reply.errc = static_cast<uint16_t>(answer.code());
@@ -150,6 +185,7 @@ bool NamespaceService::waits_for_logs(const std::shared_ptr<Asked>& asked, Inode
         query(asked);
     };
     const auto* list = asked->query.op.AsReadDir();
+    if (list && list->prefetch && !list->write) return false;  // answer_listing() declines it
     if (asked->overtaken || asked->query.op.AsGetLayout() || (list && list->write))
         return sessions_.directories().revoke_covers(session, inodes, again);
     return sessions_.directories().flush_covers(session, inodes, &asked->flushed, again);
@@ -169,14 +205,15 @@ void NamespaceService::lay_over(const wire::AttrT& shown, wire::AttrT* attr) {
     attr->ctime_ns = std::max(attr->ctime_ns, shown.ctime_ns);
 }
 
-void NamespaceService::answer_query(const Asked& asked, const wire::AttrT* shown) {
+void NamespaceService::answer_query(Asked& asked, const wire::AttrT* shown) {
     const wire::QueryT& query = asked.query;
     const SessionId session{query.session};
     wire::MetaReplyT reply;
     if (const auto* op = query.op.AsGetLayout()) {
         const InodeId ino{op->ino};
         const bool writable = leader_.leases.held(session, ino) == Lease::write;
-        reply = leader_.state.layout(ino, op->first, op->count, session, writable);
+        reply = writable ? leader_.state.layout(ino, op->first, op->count, session, true)
+                         : asked.take_rows(leader_.state);
         // A number for what is read under the lease, so that a recall can name it [27].
         if (LiveSession* live = leader_.sessions.active(session)) reply.grant_number = live->grants;
         reply.lease = static_cast<wire::LeaseMode>(leader_.leases.held(session, ino));
@@ -191,12 +228,16 @@ void NamespaceService::answer_query(const Asked& asked, const wire::AttrT* shown
             !leader_.passes.is_limited(asker->credential) &&
             ExportGuard(leader_, session).check_data(InodeId{list->ino}, true).is_ok() &&
             sessions_.directories().grant(session, *directory, *list)) {
-            reply = leader_.state.query(query);
+            reply = asked.take_rows(leader_.state);
             reply.lease = wire::LeaseMode::write;
             reply.is_private = list->scope == wire::LeaseScope::only_private;
+            // Shifting may squash an id in an ACL, which the client would show unchanged (N4).
+            reply.logs_acls = leader_.format().has(Feature::logged_acls) &&
+                              !ExportGuard(leader_, session).hides_ids();
+            sessions_.directories().add_quotas(InodeId{list->ino}, &reply);
         }
     } else {
-        reply = leader_.state.query(query);
+        reply = asked.take_rows(leader_.state);
     }
     if (shown && reply.attr) lay_over(*shown, reply.attr.get());
     if (const auto* op = query.op.AsStatFs(); op && reply.statfs) {
@@ -210,8 +251,12 @@ void NamespaceService::answer_query(const Asked& asked, const wire::AttrT* shown
 
 void NamespaceService::send(const Asked& asked, wire::MetaReplyT reply) {
     const SessionId session{asked.query.session};
-    if (const auto* op = asked.query.op.AsGetXattr())
+    if (const auto* op = asked.query.op.AsGetXattr()) {
+        // The mode may be one that the file's writer has shown and not committed.
+        if (const auto acl = op->name == kAclName ? Acl::parse(reply.data) : std::nullopt)
+            reply.data = acl->with_mode(reply.attr->mode).bytes();
         ExportGuard(leader_, session).give_out_xattr(op->name, &reply.data);
+    }
     dress(leader_, session, &reply);
     asked.responder.reply_ok(encoded(reply));
     leader_.requests->end(
@@ -228,6 +273,24 @@ void NamespaceService::add_room(InodeId ino, wire::StatFsInfoT* info) const {
     } else if (info->free_bytes > free) {
         info->total_bytes -= std::exchange(info->free_bytes, free) - free;
     }
+}
+
+void NamespaceService::keep_changed(LiveSession& session,
+                                    const wire::AttrT& attr,
+                                    wire::MetaReplyT* reply) {
+    if (!sessions_.directories().is_covered(session.id, InodeId{attr.ino}))
+        keep(session, InodeId{attr.ino}, attr.mode, reply);
+}
+
+// Requires: no other session's directory covers it.
+void NamespaceService::keep(LiveSession& session,
+                            InodeId ino,
+                            uint32_t mode,
+                            wire::MetaReplyT* reply) {
+    if (S_ISDIR(mode)) DirectoryNews::shown(session, ino);
+    if (!S_ISDIR(mode) && leader_.leases.written_by_other(session.id, ino)) return;
+    if (!leader_.readers.grant(session.id, ino, leader_.loop.now())) return;
+    reply->kept.push_back(ino.value);
 }
 
 // False: another session may change the inode in its log, so it must not be cached (N11).
@@ -248,10 +311,20 @@ bool NamespaceService::keep_uncovered(LiveSession& session,
 void NamespaceService::answer_listing(LiveSession& session,
                                       const wire::ReadDirT& op,
                                       wire::MetaReplyT* reply) {
-    const bool covered = !keep_uncovered(session, InodeId{op.ino}, S_IFDIR, reply);
+    const InodeId directory{op.ino};
+    const DirectoryLeases& directories = sessions_.directories();
+    const bool is_prefetch = op.prefetch && !op.write;
+    if (is_prefetch && (directories.is_covered(session.id, directory) ||
+                        directories.is_reserved(session.id, directory) ||
+                        !leader_.readers.grant(session.id, directory, leader_.loop.now()))) {
+        *reply = {};  // N16
+        return;
+    }
+    const bool covered = !keep_uncovered(session, directory, S_IFDIR, reply);
     for (const auto& entry : reply->entries) {
         const InodeId ino{entry->ino};
         if (leader_.leases.written_by_other(session.id, ino)) entry->attr.reset();
+        if (is_prefetch && directories.is_reserved(session.id, ino)) entry->attr.reset();
         if (!entry->attr) continue;
         if (!covered || S_ISDIR(entry->attr->mode)) keep(session, ino, entry->attr->mode, reply);
     }
@@ -270,10 +343,16 @@ void NamespaceService::keep_answer(const wire::QueryT& query, wire::MetaReplyT* 
             keep_uncovered(*session, InodeId{reply->attr->ino}, reply->attr->mode, reply);
         }
     } else if (const auto* get = query.op.AsGetAttr()) {
-        if (found) keep_uncovered(*session, InodeId{get->ino}, reply->attr->mode, reply);
+        const InodeId ino{get->ino}, permissions = wire::permission_lease_of(ino);
+        if (found && keep_uncovered(*session, ino, reply->attr->mode, reply) &&
+            reply->kept.empty() && S_ISDIR(reply->attr->mode) && reply->attr->nlink > 0 &&
+            leader_.leases.held(session->id, ino) != Lease::write &&
+            leader_.readers.grant(session->id, permissions, leader_.loop.now()))
+            reply->kept.push_back(permissions.value);
     } else if (const auto* list = query.op.AsReadDir(); list && found && reply->attr) {
         answer_listing(*session, *list, reply);
     }
+    reply->read_lease_limit = static_cast<uint32_t>(leader_.readers.limit(session->id));
     if (!reply->kept.empty()) reply->grant_number = ++session->grants;
 }
 

@@ -22,7 +22,10 @@ Reply lookup(const Moment& at, const wire::CallerT& caller, const wire::LookupT&
         ino = dentry->ino;
     }
     const std::optional<InodeRow> row = at.inode(ino);
-    return row ? reply_attr(*row) : reply_error(Errc::noent);  // ".." of a removed one
+    if (!row) return reply_error(Errc::noent);  // ".." of a removed one
+    Reply reply = reply_attr(*row);
+    if (row->is_symlink()) reply.data = at.inline_data(ino);
+    return reply;
 }
 
 Reply get_attr(const Moment& at, const wire::CallerT& caller, const wire::GetAttrT& op) {

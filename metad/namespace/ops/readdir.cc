@@ -30,7 +30,8 @@ Reply read_dir(const Moment& at, const wire::CallerT& caller, const wire::ReadDi
     const std::vector<DentryTable::Entry> page = at.page(dir, op.cookie, limit, op.plus);
     if (page.size() == limit) reply.at_end = false;
     for (const DentryTable::Entry& found : page) {
-        bytes += fixed + found.dentry.name.size();
+        const bool has_target = found.inode && found.inode->is_symlink();
+        bytes += fixed + found.dentry.name.size() + (has_target ? found.inode->size : 0);
         if (bytes > bytes_max && !reply.entries.empty()) {
             reply.at_end = false;
             break;
@@ -41,6 +42,7 @@ Reply read_dir(const Moment& at, const wire::CallerT& caller, const wire::ReadDi
         entry->type = static_cast<uint8_t>(found.dentry.type);
         entry->cookie = found.dentry.cookie;
         if (found.inode) entry->attr = std::make_unique<wire::AttrT>(to_attr(*found.inode));
+        if (has_target) entry->target = at.inline_data(found.dentry.ino);
         reply.entries.push_back(std::move(entry));
     }
     return reply;

@@ -6,34 +6,42 @@
 
 #include "common/base/assert.h"
 #include "common/base/planted_bug.h"
+#include "common/wire/permission_lease.h"
 
 namespace lumeofs::metad {
 namespace {
 
-constexpr size_t kOfOneSession = 256 * 1024;
+constexpr size_t kOfOneSession = 1 << 20;
 constexpr Nanos kContendedFor = 2 * kSecond;
-
-bool only_reader(const std::map<SessionId, PendingRecall>& readers, SessionId session) {
-    return readers.empty() || (readers.size() == 1 && readers.contains(session));
-}
+constexpr size_t kSweptAtOnce = 8192;
 
 }  // namespace
 
 bool ReadLeases::grant(SessionId session, InodeId ino, Nanos now) {
-    auto it = inodes_.find(ino);
-    if (it != inodes_.end()) {
-        const Inode& inode = it->second;
-        const auto reader = inode.readers.find(session);
-        if (reader != inode.readers.end()) return reader->second.number == 0 && inode.blocks == 0;
-        if (inode.blocks > 0 || now < inode.contended_until) return false;
+    const auto it = inodes_.find(ino);
+    if (it != inodes_.end() && it->second.blocks > 0) return false;
+    if (has(session, ino)) {
+        if (it->second.readers.at(session).number != 0) return false;
+    } else {
+        const size_t held = by_session_[session].size();
+        if (held >= limit(session)) return false;
+        if (it != inodes_.end() && now < it->second.contended_until) return false;
     }
-    std::set<InodeId>& own = by_session_[session];
-    if (own.size() >= kOfOneSession) return false;
-    if (count_ >= most_ && own.size() >= most_ / by_session_.size()) return false;
-    own.insert(ino);
-    ++count_;
-    inodes_[ino].readers.emplace(session, PendingRecall{});
+    add(session, ino);
+    sweep(1);
     return true;
+}
+
+void ReadLeases::add(SessionId session, InodeId ino) {
+    if (!by_session_[session].insert_or_assign(ino, last_grant_(session) + 1).second) return;
+    ++count_;
+    inodes_[ino].readers.try_emplace(session);
+}
+
+size_t ReadLeases::limit(SessionId session) const {
+    const auto own = by_session_.find(session);
+    if (count_ < most_ || own == by_session_.end()) return kOfOneSession;
+    return std::min(kOfOneSession, std::max(own->second.size(), most_ / by_session_.size()));
 }
 
 bool ReadLeases::grant_or_wait(SessionId session, InodeId ino, std::function<void()> again) {
@@ -47,9 +55,8 @@ bool ReadLeases::grant_or_wait(SessionId session, InodeId ino, std::function<voi
 }
 
 void ReadLeases::give(SessionId session, InodeId ino, Nanos now) {
-    Inode& inode = inodes_[ino];
-    by_session_[session].insert(ino);
-    if (inode.readers.emplace(session, PendingRecall{}).second) ++count_;
+    add(session, ino);
+    const Inode& inode = inodes_.at(ino);
     const auto is_other = [session](const Waiter& waiter) { return waiter.session != session; };
     if (std::ranges::any_of(inode.waiters, is_other)) recall(session, ino, now);
 }
@@ -61,16 +68,59 @@ void ReadLeases::give_back(SessionId session, InodeId ino) {
     drop(session, ino);
 }
 
+std::vector<uint64_t> ReadLeases::take_returned(SessionId session,
+                                                const std::vector<uint64_t>& inodes,
+                                                uint64_t last_grant) {
+    std::vector<uint64_t> kept;
+    for (uint64_t number : inodes) {
+        const InodeId ino{number};
+        // A recalled lease ends with its acknowledgement.
+        if (!has(session, ino) || recalled_.contains({ino, session})) continue;
+        by_session_[session][ino] > last_grant ? kept.push_back(number) : give_back(session, ino);
+    }
+    return kept;
+}
+
 void ReadLeases::forget(InodeId ino) {
-    for (auto it = inodes_.find(ino); it != inodes_.end() && !it->second.readers.empty();
-         it = inodes_.find(ino))
-        give_back(it->second.readers.begin()->first, ino);
+    const auto it = inodes_.find(ino);
+    if (it == inodes_.end()) return;
+    const auto readers = it->second.readers;
+    for (const auto& [reader, pending] : readers) give_back(reader, ino);
 }
 
 void ReadLeases::keep_only(SessionId session, const std::set<InodeId>& inodes, Nanos now) {
+    Held before = std::exchange(by_session_[session], {});
     for (InodeId ino : inodes) give(session, ino, now);
-    for (InodeId ino : std::set<InodeId>(by_session_[session])) {
-        if (!inodes.contains(ino)) give_back(session, ino);
+    abandon(session, std::move(before));
+}
+
+// Others can wait only for leases that are recalled.
+void ReadLeases::abandon(SessionId session, Held leases) {
+    count_ -= leases.size();
+    if (!leases.empty()) abandoned_.emplace_back(session, std::move(leases));
+    std::vector<InodeId> awaited;
+    for (const auto& [ino, reader] : recalled_) {
+        if (reader == session && !has(session, ino)) awaited.push_back(ino);
+    }
+    for (InodeId ino : awaited) {
+        inodes_.at(ino).readers.erase(session);
+        recalled_.erase({ino, session});
+    }
+    for (InodeId ino : awaited) {
+        wake(ino);
+        forget_if_idle(ino);
+    }
+}
+
+void ReadLeases::sweep(size_t most) {
+    for (; most > 0 && !abandoned_.empty(); --most) {
+        auto& [session, leases] = abandoned_.front();
+        const InodeId ino = leases.extract(leases.begin()).key();
+        if (const auto it = inodes_.find(ino); it != inodes_.end() && !has(session, ino)) {
+            it->second.readers.erase(session);
+            forget_if_idle(ino);
+        }
+        if (leases.empty()) abandoned_.pop_front();
     }
 }
 
@@ -79,17 +129,19 @@ bool ReadLeases::is_calm(SessionId session, InodeId ino, Nanos now) const {
     return it == inodes_.end() ||
            (it->second.blocks == 0 &&
             (now >= it->second.contended_until || it->second.changed_by == session) &&
-            only_reader(it->second.readers, session));
+            !others_have(session, ino));
 }
 
 bool ReadLeases::has(SessionId session, InodeId ino) const {
-    auto it = inodes_.find(ino);
-    return it != inodes_.end() && it->second.readers.contains(session);
+    const auto own = by_session_.find(session);
+    return own != by_session_.end() && own->second.contains(ino);
 }
 
 bool ReadLeases::others_have(SessionId session, InodeId ino) const {
     auto it = inodes_.find(ino);
-    return it != inodes_.end() && !only_reader(it->second.readers, session);
+    return it != inodes_.end() && std::ranges::any_of(it->second.readers, [&](const auto& reader) {
+               return reader.first != session && has(reader.first, ino);
+           });
 }
 
 void ReadLeases::block(InodeId ino) { ++inodes_[ino].blocks; }
@@ -112,7 +164,7 @@ void ReadLeases::recall_others(SessionId session,
     // It stays contended while sessions take turns at changing it.
     if (std::exchange(inode.changed_by, session) != session && now < inode.contended_until)
         inode.contended_until = now + kContendedFor;
-    if (only_reader(inode.readers, session)) return done();
+    if (!others_have(session, ino)) return done();
     if (inode.contended_until == 0) contended_.push_back(ino);
     inode.contended_until = now + kContendedFor;
     inode.waiters.push_back({session, std::move(done)});
@@ -131,6 +183,8 @@ void ReadLeases::recall(SessionId session, InodeId ino, Nanos now) {
 }
 
 void ReadLeases::recall_all_but(SessionId session, InodeId ino, Nanos now) {
+    if (const InodeId permissions = wire::permission_lease_of(ino); permissions != ino)
+        recall_all_but(session, permissions, now);
     const auto found = inodes_.find(ino);
     if (found == inodes_.end()) return;
     for (const auto& [reader, pending] : found->second.readers) {
@@ -158,12 +212,7 @@ void ReadLeases::drop(SessionId session, InodeId ino) {
 }
 
 void ReadLeases::drop_session(SessionId session) {
-    auto own = by_session_.find(session);
-    if (own == by_session_.end()) return;
-    const std::set<InodeId> inodes = std::move(own->second);
-    by_session_.erase(own);
-    count_ -= inodes.size();
-    for (InodeId ino : inodes) drop(session, ino);
+    if (auto own = by_session_.extract(session)) abandon(session, std::move(own.mapped()));
 }
 
 // A waiter's `done` may do anything to the table: it is looked at anew before each.
@@ -177,7 +226,7 @@ void ReadLeases::wake(InodeId ino) {
             return;
         }
         auto ready = std::find_if(waiters.begin(), waiters.end(), [&](const Waiter& waiter) {
-            return only_reader(it->second.readers, waiter.session);
+            return !others_have(waiter.session, ino);
         });
         if (ready == waiters.end()) return;
         std::function<void()> done = std::move(ready->done);
@@ -199,6 +248,7 @@ std::vector<PendingRecall> ReadLeases::pending() const {
 
 void ReadLeases::resend(Nanos now, Nanos older_than) {
     forget_old_contention(now);
+    sweep(kSweptAtOnce);
     for (const auto& [ino, session] : recalled_) {
         PendingRecall& recall = inodes_.at(ino).readers.at(session);
         if (now - recall.last_sent < older_than) continue;

@@ -10,7 +10,7 @@
 // lease: it knows the change. A recall is repeated until it is acknowledged.
 //
 // A contended inode gives no read leases for a while [39 recall storms]. The memory is bounded: a
-// session gets 256K at most; when there are `most` in all, only who has less than its share gets
+// session gets 1 Mi at most; when there are `most` in all, only who has less than its share gets
 // more, so there are never twice as many. Beyond that a session has only what it has made or
 // surveyed, and its own cache bounds that.
 // single-thread: the metad loop.
@@ -32,8 +32,16 @@ namespace lumeofs::metad {
 class ReadLeases {
 public:
     // `send` is called with each recall that starts, and again by resend().
-    ReadLeases(Term term, std::function<void(const PendingRecall&)> send, size_t most = 4 << 20)
-        : most_(most), last_number_(first_number(term)), send_(std::move(send)) {}
+    // `last_grant` tells the number of a session's last reply with leases. A reply that grants read
+    // leases must be numbered before any other one.
+    ReadLeases(Term term,
+               std::function<void(const PendingRecall&)> send,
+               std::function<uint64_t(SessionId)> last_grant,
+               size_t most = 4 << 20)
+        : most_(most),
+          last_number_(first_number(term)),
+          send_(std::move(send)),
+          last_grant_(std::move(last_grant)) {}
 
     // True: the session may keep the inode from now on. False if it is being changed or contended.
     bool grant(SessionId session, InodeId ino, Nanos now);
@@ -43,7 +51,13 @@ public:
     // For a session that has something of it already. It is recalled if somebody waits.
     void give(SessionId session, InodeId ino, Nanos now);
     void give_back(SessionId session, InodeId ino);
-    void forget(InodeId ino);  // it is gone
+    // The session has evicted these. Returns those that it keeps, because a reply after
+    // `last_grant` may have granted them (N15).
+    std::vector<uint64_t> take_returned(SessionId session,
+                                        const std::vector<uint64_t>& inodes,
+                                        uint64_t last_grant);
+    size_t limit(SessionId session) const;  // how many grant() allows it now
+    void forget(InodeId ino);               // it is gone
     // For an attach: these, and no others.
     void keep_only(SessionId session, const std::set<InodeId>& inodes, Nanos now);
     // No other session has it, changes it, or has lately.
@@ -83,6 +97,12 @@ private:
         std::vector<std::function<void()>> next;  // after all of them
     };
 
+    // With the number of the latest reply that may have granted each.
+    using Held = std::map<InodeId, uint64_t>;
+
+    void add(SessionId session, InodeId ino);
+    void abandon(SessionId session, Held leases);
+    void sweep(size_t most);
     void drop(SessionId session, InodeId ino);
     void wake(InodeId ino);
     void forget_if_idle(InodeId ino);
@@ -92,8 +112,11 @@ private:
     size_t count_ = 0;
     uint64_t last_number_;
     std::function<void(const PendingRecall&)> send_;
+    std::function<uint64_t(SessionId)> last_grant_;
     std::map<InodeId, Inode> inodes_;
-    std::map<SessionId, std::set<InodeId>> by_session_;
+    std::map<SessionId, Held> by_session_;  // a reader counts only if it is here too
+    // Ended leases that are still among the readers: freeing a million would stall the loop.
+    std::deque<std::pair<SessionId, Held>> abandoned_;
     std::set<std::pair<InodeId, SessionId>> recalled_;  // with a recall under way
     std::deque<InodeId> contended_;                     // by age
 };

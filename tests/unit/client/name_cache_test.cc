@@ -47,6 +47,8 @@ wire::MutationOpUnion mkdir_of(InodeId parent, const std::string& name) {
 
 struct Fixture {
     NameCache cache;
+    Nanos now = 0;
+    uint64_t last_grant = 0;
 
     // Makes the directory kFile in kDir; `tries` as the answer's.
     void make_directory(int tries, bool kept = true) {
@@ -55,6 +57,34 @@ struct Fixture {
         answer.reply = reply_of(kFile, 1, 1, kept);
         answer.tries = tries;
         cache.end(change, answer);
+    }
+
+    // Reads each inode through a cache of 1,000, and returns the number of hits.
+    size_t scan(uint64_t first, uint64_t count) {
+        size_t hits = 0;
+        cache.set_time(now += kMinute);
+        for (uint64_t ino = first; ino < first + count; ++ino) {
+            if (cache.attr(InodeId{ino})) {
+                ++hits;
+                continue;
+            }
+            cache.learn(reply_of(InodeId{ino}, 1, ++last_grant), cache.epoch());
+            cache.shrink_to(UINT64_MAX, 1000, [](InodeId) { return false; });
+        }
+        return hits;
+    }
+
+    // A page of kDir with the one entry that follows the cookie.
+    void page(uint64_t cookie, bool at_end, uint64_t version = 1) {
+        wire::MetaReplyT reply = reply_of(kDir, version, ++last_grant);
+        auto& entry = *reply.entries.emplace_back(std::make_unique<wire::DirEntryT>());
+        entry.name = std::string(20, 'n') + std::to_string(cookie);
+        entry.ino = 100 + cookie;
+        entry.cookie = cookie + 1;
+        reply.at_end = at_end;
+        cache.learn(reply, cache.epoch());
+        cache.learn_listing(reply, cache.epoch(), kDir, true);
+        cache.learn_order(reply, cookie);
     }
 
     void found(const wire::MetaReplyT& reply, const std::string& name, InodeId ino) {
@@ -240,15 +270,70 @@ TEST_CASE("a rename leaves it open what its old name means now") {
     CHECK_FALSE(f.cache.child(kFile, "z"));
 }
 
+TEST_CASE("a directory is complete only after an unbroken listing under one lease") {
+    Fixture f;
+    f.page(0, false);
+    SUBCASE("recalled") { f.cache.recall(kDir, f.last_grant); }
+    SUBCASE("evicted") {
+        f.cache.shrink_to(0, 0, [](InodeId) { return false; });
+    }
+    SUBCASE("a late page") { f.cache.learn(reply_of(kDir, 2, ++f.last_grant), f.cache.epoch()); }
+    f.page(1, true);
+    CHECK_FALSE(f.cache.child(kDir, "x"));
+    f.page(0, false, 2);
+    f.page(1, true, 2);
+    CHECK(f.cache.child(kDir, "x") == InodeId{});
+    CHECK_FALSE(f.cache.child(kDir, ".."));
+    f.cache.forget(kDir);
+    CHECK(f.cache.bytes() == 0);
+}
+
+TEST_CASE("an overtaken reply does not bring back an evicted entry") {
+    Fixture f;
+    f.found(reply_of(kFile, 2, 5), "f", kFile);
+    f.cache.shrink_to(0, 0, [](InodeId) { return false; });
+    f.found(reply_of(kFile, 1, 4), "f", kFile);
+    CHECK(f.cache.entries() == 0);
+    CHECK(f.cache.grants().surplus() == std::set{kDir, kFile});
+    f.found(reply_of(kFile, 2, 6), "f", kFile);
+    CHECK(f.cache.attr(kFile));
+}
+
+TEST_CASE("many recalls empty no cache, and still void late grants") {
+    Fixture f;
+    f.found(reply_of(kFile, 1, 1), "f", kFile);
+    for (uint64_t ino = kOther.value; ino < 10'000; ++ino) f.cache.recall(InodeId{ino}, 2);
+    f.found(reply_of(kOther, 1, 2), "o", kOther);
+    CHECK(f.cache.attr(kFile));
+    CHECK_FALSE(f.cache.attr(kOther));
+}
+
+TEST_CASE("one long scan does not evict the working set") {
+    Fixture f;
+    f.scan(100, 500);
+    f.scan(100, 500);
+    f.scan(1000, 20'000);
+    CHECK(f.cache.leases() == 1000);
+    CHECK(f.scan(100, 500) == 500);
+}
+
+TEST_CASE("a repeated scan beyond the cache still hits") {
+    Fixture f;
+    for (int pass = 0; pass < 3; ++pass) f.scan(100, 1500);
+    CHECK(f.scan(100, 1500) > 500);
+}
+
 TEST_CASE("between telling the leader that all was dropped and its answer nothing is kept") {
     Fixture f;
     f.found(reply_of(kFile, 1, 1), "f", kFile);
-    f.cache.close();
+    f.cache.clear();
+    f.cache.grants().set_closed(true);
     CHECK(f.cache.entries() == 0);
     const uint64_t before = f.cache.epoch();
     f.found(reply_of(kFile, 1, 2), "f", kFile);
     CHECK(f.cache.entries() == 0);
-    f.cache.reopen();
+    f.cache.clear();
+    f.cache.grants().set_closed(false);
     f.cache.learn(reply_of(kFile, 1, 3), before);  // asked before the answer
     CHECK(f.cache.entries() == 0);
     f.found(reply_of(kFile, 1, 4), "f", kFile);

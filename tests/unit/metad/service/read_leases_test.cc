@@ -12,7 +12,10 @@ namespace {
 
 struct Readers {
     std::vector<PendingRecall> sent;
-    ReadLeases table{Term{3}, [this](const PendingRecall& recall) { sent.push_back(recall); }};
+    uint64_t last_grant = 0;
+    ReadLeases table{Term{3},
+                     [this](const PendingRecall& recall) { sent.push_back(recall); },
+                     [this](SessionId) { return last_grant; }};
     int answered = 0;
 
     // A change by `session`, up to the point where it may be proposed.
@@ -86,9 +89,42 @@ TEST_CASE("a session that drops everything or is ended answers all its recalls")
     CHECK(f.table.pending().empty());
 }
 
+TEST_CASE("a return that crosses a new grant leaves the lease") {
+    Readers f;
+    const std::vector<uint64_t> file{kF.value};
+    REQUIRE(f.table.grant(kA, kF, 0));
+    f.last_grant = 1;
+    SUBCASE("by a query") { REQUIRE(f.table.grant(kA, kF, 0)); }
+    SUBCASE("for pages") {
+        REQUIRE(f.table.grant_or_wait(kA, kF, [] {}));
+    }
+    SUBCASE("by an attach") { f.table.keep_only(kA, {kF}, 0); }
+    CHECK(f.table.take_returned(kA, file, 1) == file);
+    CHECK(f.table.take_returned(kB, file, 2).empty());
+    CHECK(f.table.has(kA, kF));
+    CHECK(f.table.take_returned(kA, file, 2).empty());
+    CHECK(f.table.count() == 0);
+}
+
+TEST_CASE("dropped leases end at once, and freeing them later spares a new grant") {
+    Readers f;
+    REQUIRE(f.table.grant(kA, kF, 0));
+    f.table.drop_session(kA);
+    f.change(kB);
+    CHECK(f.answered == 1);
+    CHECK(f.sent.empty());
+    f.table.unblock(kF);
+    f.table.give(kA, kF, 0);
+    f.table.resend(kSecond, 0);
+    CHECK(f.table.count() == 1);
+    f.change(kB);
+    CHECK(f.answered == 1);
+    CHECK(f.sent.size() == 1);
+}
+
 TEST_CASE("when there are too many in all, only who has few gets more") {
     ReadLeases table(
-        Term{3}, [](const PendingRecall&) {}, 100);
+        Term{3}, [](const PendingRecall&) {}, [](SessionId) { return uint64_t{0}; }, 100);
     auto grant = [&table](SessionId session, uint64_t count) {
         uint64_t granted = 0;
         for (uint64_t ino = 1; ino <= count; ++ino)
@@ -100,6 +136,7 @@ TEST_CASE("when there are too many in all, only who has few gets more") {
     CHECK(grant(kA, 200) == 90);
     CHECK(grant(kC, 90) == 33);
     CHECK(table.count() == 173);
+    CHECK(table.limit(kA) == 90);
     table.drop_session(kA);
     CHECK(table.count() == 83);
     CHECK(grant(kC, 90) == 50);

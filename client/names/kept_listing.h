@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+// KeptListing: the names of one version of a directory, in the leader's order from the first on.
+//
+// Every change of a name raises the version of its directory, also in the name log. So a listing is
+// true if the directory is known to have that version now. The cookies are the leader's: a listing
+// that began here may go on there.
+// single-thread: the loop.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "client/base/types.h"
+#include "common/wire/messages.h"
+
+namespace lumeofs::client {
+
+// A piece of a listing, without the dots. Attributes are there if the leader has just told them.
+struct ListedNames {
+    InodeId parent;
+    std::vector<DirEntry> entries;
+    bool at_end = false;
+    uint64_t last_cookie = 0;  // the highest that the directory has assigned; 0: unknown
+};
+
+// The heap memory of a copy of the name.
+inline size_t name_heap_bytes(const std::string& name) {
+    return name.size() < 16 ? 0 : name.size() + 16;
+}
+
+class KeptListing {
+public:
+    using Filter = std::function<bool(InodeId)>;
+
+    // `page` follows the cookie, and has the attributes of the directory as the leader has them.
+    void keep(const wire::MetaReplyT& page, uint64_t cookie);
+    bool is_current(const Attr& dir) const;
+
+    // Some of the names behind the cookie, up to the first that fails the filter; nullopt: none.
+    std::optional<ListedNames> behind(uint64_t cookie, const Filter& filter) const;
+    // Advances the cookie over the entries that pass the filter; nullopt: to the directory's end.
+    std::optional<uint64_t> skip(uint64_t cookie, const Filter& filter) const;
+    InodeId subdirectory_after(InodeId previous) const;  // 0 is before the first and after the last
+    size_t heap_bytes() const;
+
+private:
+    struct Name {
+        std::string name;
+        InodeId ino;
+        uint64_t cookie = 0;
+        uint8_t type = 0;
+    };
+
+    std::optional<uint64_t> version_;
+    InodeId parent_;
+    uint64_t last_cookie_ = 0;
+    bool at_end_ = false;
+    std::vector<Name> names_;
+    size_t name_bytes_ = 0;
+    std::map<InodeId, InodeId> next_subdirectory_;
+    InodeId last_subdirectory_;
+};
+
+}  // namespace lumeofs::client

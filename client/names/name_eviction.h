@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+// NameEviction: keeps the name cache within the mount's memory budget and the leader's limit of
+// read leases, drops idle entries, and returns the leases in batches.
+//
+//   N15  The leader ends a returned read lease only if the mount and its kernel use nothing under
+//        it, and will accept no earlier grant of it.
+//
+// A return names the highest grant that the mount has received. The mount voids late replies up to
+// that number, and the leader keeps a lease that it has granted again since.
+// single-thread: the loop.
+#pragma once
+
+#include "client/base/metadata_budget.h"
+#include "client/names/kernel_view.h"
+#include "client/names/name_cache.h"
+#include "client/names/name_log.h"
+
+namespace lumeofs::client {
+
+class NameEviction {
+public:
+    struct Events {
+        NameCache::Filter is_open;  // or its pages may rely on the read lease
+        Task gave_all_back;
+    };
+
+    NameEviction(OwnLoop& loop,
+                 MetaClient& meta,
+                 MetadataBudget& budget,
+                 NameCache& cache,
+                 const NameLog& log,
+                 KernelView& kernel,
+                 Events events);
+
+    void tick();
+    uint64_t budget_bytes() const { return account_.budget().limit(); }
+
+private:
+    void shrink_to(uint64_t most_bytes, size_t most_leases);
+    void return_leases(InodeId from);
+    void return_all();
+
+    OwnLoop& loop_;
+    MetaClient& meta_;
+    NameCache& cache_;
+    KernelView& kernel_;
+    const NameCache::Filter is_busy_;
+    const Task gave_all_back_;
+    MetadataBudget::Account account_;
+    Nanos next_sweep_;
+    bool returns_due_ = false;
+    bool returning_ = false;
+    size_t ignored_returns_ = 0;
+};
+
+}  // namespace lumeofs::client
