@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Quotas: writes are buffered, so this mount checks them against quotas of bytes itself.
 //
-// The leader tells the room with each write lease, commit and batch. Growth that is not committed is
+// The leader tells the room with each write lease, commit and batch. Uncommitted growth is
 // taken off it, and is never more than kUncommittedMax. A write that does not fit has all that
 // committed, asks anew, and is refused only then. So one mount passes no quota, and several pass it
 // by kUncommittedMax each (I22) [81 two writers, one room].

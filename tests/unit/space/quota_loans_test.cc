@@ -138,6 +138,7 @@ TEST_CASE_FIXTURE(LendingCluster, "quota loans: logged files stay within a limit
     CHECK(fill(a, dir, 20, 10'000) == 7);
     REQUIRE(a.unlink(dir, "old").is_ok());
     REQUIRE(a.file(dir, "new", 10'000).is_ok());
+    REQUIRE(a.sync_all().is_ok());  // it is charged, and not released yet
     REQUIRE(a.unlink(dir, "new").is_ok());
     CHECK(a.truncate(first, 10'000).is_ok());
     CHECK(a.truncate(first, 10'001).code() == Errc::dquot);
