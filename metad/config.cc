@@ -141,6 +141,8 @@ Result<MetadConfig> read(JsonConfig json) {
     if (json.has("peers_file") && !config.peers_file.starts_with('/'))
         json.refuse("peers_file", "an absolute path");
     read_settings(json, &config);
+    config.database_cache_size = json.number(
+        "database_cache_size", config.database_cache_size, 1 << 20, uint64_t{1} << 40, "bytes");
     // Accepted for configurations of release dbbb53f, where it had no effect either.
     json.number("slow_request_ms", 500, 1, 3'600'000, "milliseconds");
     JsonConfig log = json.section("log");

@@ -24,6 +24,7 @@ struct PeerConfig {
     std::string address;  // host:port of its RPC port
 };
 
+// MetadConfig is large on purpose: it has one field for each configuration key.
 struct MetadConfig {
     NodeId node_id;
     std::string address = "127.0.0.1";
@@ -36,6 +37,7 @@ struct MetadConfig {
     Nanos election_timeout = kElectionTimeoutMin;
     Nanos heartbeat_interval = kRaftHeartbeat;
     uint64_t raft_log_max_size = uint64_t{256} << 20;
+    uint64_t database_cache_size = uint64_t{256} << 20;
     uint32_t default_replicas = 3;
     uint32_t min_write_replicas = 2;
     bool grow_replicas = false;

@@ -77,6 +77,7 @@ bool Replica::writes_backup() const { return backups_ && backups_->is_in_folder(
 Status Replica::open_state() {
     StateMachineOptions options;
     options.on_failure = [this](const Status& why) { state_unreadable(why); };
+    options.page_cache_bytes = config_.database_cache_size;
     if (place_.group != 0) options.page_cache_bytes /= kVolumesShare;
     if (!env_.in_memory) {
         LFS_TRY(files_.make_dirs(parent_dir(state_file())));
@@ -85,6 +86,7 @@ Status Replica::open_state() {
         options.files = &files_;
         options.make_room = [this](uint64_t bytes) { return files_.make_room(bytes); };
         options.side = env_.side;
+        options.loop = &place_.loop;
         LFS_ASSIGN(options.check_pages, files_.exists(suspect_file()));
     }
     Result<std::unique_ptr<StateMachine>> opened = StateMachine::open(options);

@@ -32,6 +32,9 @@ public:
     Result<size_t> read_at(uint64_t offset, MutableView into) override {
         return below_->read_at(offset, into);
     }
+    Result<size_t> read_cached(uint64_t offset, MutableView into) override {
+        return below_->read_cached(offset, into);
+    }
     Status write_at(uint64_t offset, View bytes) override {
         return with_room(files_, bytes.size(), [&] { return below_->write_at(offset, bytes); });
     }

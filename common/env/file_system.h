@@ -36,6 +36,11 @@ public:
     virtual ~File() = default;
     // Reads up to into.size() bytes; fewer only at the end of the file.
     virtual Result<size_t> read_at(uint64_t offset, MutableView into) = 0;
+    // Reads only as far as the kernel's page cache has the bytes. Errc::again: it lacks the first.
+    // Errc::opnotsupp: the file system cannot tell.
+    virtual Result<size_t> read_cached(uint64_t /*offset*/, MutableView /*into*/) {
+        return Status(Errc::opnotsupp);
+    }
     virtual Status write_at(uint64_t offset, View bytes) = 0;
     // Several views written one after the other at `offset`, one system call where possible.
     virtual Status write_vector_at(uint64_t offset, const std::vector<View>& parts) = 0;

@@ -86,6 +86,14 @@ public:
         return done;
     }
 
+    Result<size_t> read_cached(uint64_t offset, MutableView into) override {
+        const iovec part{into.data(), into.size()};
+        const ssize_t n = retried(
+            [&] { return preadv2(fd_.get(), &part, 1, static_cast<off_t>(offset), RWF_NOWAIT); });
+        if (n >= 0) return static_cast<size_t>(n);
+        return errno == EAGAIN ? Status(Errc::again) : failed("read of", path_, errno);
+    }
+
     Status write_at(uint64_t offset, View bytes) override {
         return write_vector_at(offset, {bytes});
     }

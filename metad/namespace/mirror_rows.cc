@@ -70,7 +70,8 @@ bool detach_inode(OpContext& ctx, const wire::AttrT& attr) {
 
 bool free_mirrored(OpContext& ctx, InodeRow row) {
     if (const std::set<uint64_t>& snapshots = ctx.t.snapshots.of(row.ino); !snapshots.empty()) {
-        ctx.t.snapshots.remove(*ctx.t.snapshots.load(*snapshots.begin()));
+        if (const auto first = ctx.t.snapshots.load(*snapshots.begin()))
+            ctx.t.snapshots.remove(*first);
         return false;
     }
     row.flags &= ~InodeFlags::kSnapshots;

@@ -5,13 +5,16 @@
 #include <utility>
 
 #include "common/base/assert.h"
+#include "common/base/planted_bug.h"
 #include "common/base/release.h"
 #include "common/env/file_system.h"
 #include "common/env/side_work.h"
 #include "metad/namespace/apply.h"
 #include "metad/namespace/digest.h"
 #include "metad/namespace/invariants.h"
+#include "metad/namespace/rehearsal.h"
 #include "metad/namespace/sqlite/copy_witness.h"
+#include "metad/namespace/sqlite/page_loader.h"
 
 namespace lumeofs::metad {
 
@@ -30,12 +33,21 @@ static_assert(Db::kRevision == kDatabaseRevisionAtStart,
 
 }  // namespace
 
-StateMachine::StateMachine(const StateMachineOptions& options) : options_(options) {}
+StateMachine::StateMachine(const StateMachineOptions& options) : options_(options) {
+    if (options.loop == nullptr) return;
+    loader_ = std::make_unique<PageLoader>(*options.loop, *options.files, options.path);
+    rehearsal_ = std::make_unique<Rehearsal>(
+        options.files->make_workers(*options.loop, parent_dir(options.path)));
+}
+
 StateMachine::~StateMachine() {
     if (!db_) return;
     copying_.reset();
     db_->on_error({});
+    rehearsal_.reset();
     commit();  // an orderly end: nothing is left to be replayed
+    tables_.reset();
+    db_.reset();  // it reads through the loader
 }
 
 Result<std::unique_ptr<StateMachine>> StateMachine::open(const StateMachineOptions& options) {
@@ -79,6 +91,10 @@ Status StateMachine::open_database() {
         if (!db_->failed()) LFS_TRY(own_release().check_format(format));
     }
     pins_ = nullptr;
+    if (loader_ && !db_->failed()) {
+        LFS_TRY(loader_->open());
+        db_->attach(*loader_);
+    }
     if (!db_->failed()) db_->on_error(options_.on_failure);
     return db_->error();
 }
@@ -91,16 +107,82 @@ uint64_t StateMachine::reusable_bytes() { return db_->free_pages() * Db::kPageBy
 
 uint64_t StateMachine::bytes_since_checkpoint() const { return db_->wal_bytes(); }
 
+bool StateMachine::begin_read() {
+    if (!db_->can_attempt()) return false;
+    db_->begin_attempt(false);
+    return true;
+}
+
+bool StateMachine::end_read(const Task& retry) {
+    if (db_->end_attempt() || planted_bug("ns.void_read_is_used")) return true;
+    tables_->forget_derived();
+    loader_->load_missed(retry);
+    return false;
+}
+
+bool StateMachine::preload(const Task& read, const Task& done) {
+    if (!db_->can_attempt()) return true;
+    return try_read(read, [this, read, done] {
+        if (preload(read, done) && done) done();
+    });
+}
+
 Result<std::vector<Bytes>> StateMachine::apply(LogIndex first, const std::vector<View>& commands) {
     if (db_->failed()) return db_->error();
+    begin_write();
+    return finish_batch(run_commands(first, commands));
+}
+
+Result<std::vector<Bytes>> StateMachine::try_apply(LogIndex first,
+                                                   const std::vector<View>& commands,
+                                                   const Task& resume) {
+    if (!db_->can_attempt()) return apply(first, commands);
+    if (rehearsal_->is_running()) {
+        resume_apply_ = resume;
+        return std::vector<Bytes>();
+    }
+    if (first.value <= rehearsed_) {
+        std::vector<View> rehearsed = commands;
+        rehearsed.resize(std::min<size_t>(commands.size(), rehearsed_ - first.value + 1));
+        return apply(first, rehearsed);
+    }
+    begin_write();
+    const Tables::Memory before = tables_->memory();
+    db_->begin_attempt(true);
+    std::vector<Bytes> replies = run_commands(first, commands);
+    if (db_->end_attempt()) return finish_batch(std::move(replies));
+
+    tables_->restore(before);
+    commit();
+    if (db_->failed()) return db_->error();
+    rehearsed_ = first.value + commands.size() - 1;
+    resume_apply_ = resume;
+    rehearsal_->start(*tables_, commands, [this] {
+        const Task go_on = std::exchange(resume_apply_, nullptr);
+        if (!copying_ && !checkpoint_waiters_.empty()) end_copy();
+        go_on();
+    });
+    return std::vector<Bytes>();
+}
+
+void StateMachine::begin_write() {
+    if (rehearsal_) rehearsal_->wait();
+    if (!db_->writing()) db_->begin();
+}
+
+std::vector<Bytes> StateMachine::run_commands(LogIndex first, const std::vector<View>& commands) {
     LFS_ASSERT(first.value == tables_->state.applied + 1);
     std::vector<Bytes> replies;
     replies.reserve(commands.size());
-    if (!db_->writing()) db_->begin();
     for (size_t i = 0; i < commands.size() && !db_->failed(); ++i) {
         replies.push_back(metad::apply(*tables_, LogIndex{first.value + i}, commands[i]));
     }
-    uncommitted_ += commands.size();
+    tables_->tree.carry_up();  // neither a commit nor a void read could undo it
+    return replies;
+}
+
+Result<std::vector<Bytes>> StateMachine::finish_batch(std::vector<Bytes> replies) {
+    uncommitted_ += replies.size();
     // A start reads the settings before it replays the log, so a crash must not take them back.
     const bool settings_changed = tables_->directives.take_settings_changed();
     if (uncommitted_ >= options_.commands_per_commit || settings_changed) commit();
@@ -202,6 +284,7 @@ void StateMachine::copy_more() {
 }
 
 void StateMachine::end_copy() {
+    if (rehearsal_ && rehearsal_->is_running()) return;  // its end comes back here
     const Result<LogIndex> index = checkpoint_now();
     for (const CheckpointDone& done : std::exchange(checkpoint_waiters_, {})) done(index);
 }
@@ -221,6 +304,7 @@ void StateMachine::interrupt_copy() {
 Result<LogIndex> StateMachine::checkpoint_now() {
     interrupt_copy();
     if (pinned()) return LogIndex{checkpointed_};
+    if (rehearsal_) rehearsal_->wait();
     commit();
     if (!db_->checkpoint()) return db_->error();
     checkpointed_ = tables_->state.applied;
@@ -244,6 +328,7 @@ Status StateMachine::check_snapshot(View start) const {
 }
 
 Status StateMachine::install_snapshot(const std::string& path) {
+    if (rehearsal_) rehearsal_->close();
     interrupt_copy();
     if (pins_) pins_->db = nullptr;
     pins_ = nullptr;
@@ -286,6 +371,7 @@ Status StateMachine::swap_file(const std::string& path) {
     if (!db_->checkpoint()) return db_->error();
     tables_.reset();
     db_.reset();
+    if (loader_) loader_->close();
     for (const char* suffix : {CopyWitness::kSuffix, "-wal", "-shm"}) {
         LFS_ASSIGN(const bool there, files.exists(options_.path + suffix));
         if (there) LFS_TRY(files.remove(options_.path + suffix));
@@ -307,9 +393,15 @@ Result<uint64_t> StateMachine::digest() {
 // The answers to all commands so far go in, too.
 Result<Compared> StateMachine::compare(View place) {
     if (db_->failed()) return db_->error();
-    if (!db_->writing()) db_->begin();
+    begin_write();
     tables_->write_memory();
     return compare_rows(*db_, place, tables_->state.history);
+}
+bool StateMachine::preload_comparison(View place, const Task& done) {
+    const auto read = [this, from = Bytes(place.begin(), place.end())] {
+        ignore(compare_rows(*db_, from, 0).status(), "the database remembers its errors");
+    };
+    return preload(read, done);
 }
 uint64_t StateMachine::comparison_revision() const { return digest_revision(); }
 void StateMachine::condemn(const Status& why) { db_->fail(why.code(), why.text()); }

@@ -21,6 +21,7 @@
 
 namespace lumeofs {
 class FileSystem;
+class Loop;
 class SideJob;
 class SideWork;
 }  // namespace lumeofs
@@ -28,12 +29,15 @@ class SideWork;
 namespace lumeofs::metad {
 
 class Db;
+class PageLoader;
+class Rehearsal;
 
 struct StateMachineOptions {
     std::string path;             // of the database file; "" = in memory (tests)
     std::string vfs;              // SQLite VFS to use; "" = the system's
     FileSystem* files = nullptr;  // for install_snapshot (rename, remove, sync); not with path ""
     SideWork* side = nullptr;     // for the long part of checkpoints; without, they end in the call
+    Loop* loop = nullptr;         // with `files`: for try_read and try_apply; without, they block
     bool check_pages = false;     // read all of the file first: corrupt if a page is damaged
     uint64_t page_cache_bytes = uint64_t{256} << 20;
     // So many commands share a transaction: the pages that they all change are written once. A
@@ -58,9 +62,25 @@ public:
     static Result<std::unique_ptr<StateMachine>> open(const StateMachineOptions& options);
     ~StateMachine() override;
 
+    // Runs `read` once, without waiting for the disk. False: a page was not in memory, so rows were
+    // missing and the results are void. Workers then load the page and call `retry`, unless it is
+    // empty. `read` must change nothing but its results, and must not call try_read().
+    template <typename Read>
+    [[nodiscard]] bool try_read(const Read& read, const std::function<void()>& retry) {
+        const bool is_attempt = begin_read();
+        read();
+        return !is_attempt || end_read(retry);
+    }
+    // Repeats `read` until it finds all its pages in memory. True: it did so at once. Otherwise
+    // `done` follows, unless it is empty. `read` must own what it uses.
+    bool preload(const std::function<void()>& read, const std::function<void()>& done);
+
     // ---- ReplicatedState
     LogIndex applied() const override;
     Result<std::vector<Bytes>> apply(LogIndex first, const std::vector<View>& commands) override;
+    Result<std::vector<Bytes>> try_apply(LogIndex first,
+                                         const std::vector<View>& commands,
+                                         const std::function<void()>& resume) override;
     void checkpoint(CheckpointDone done) override;
     Result<std::unique_ptr<PinnedSnapshot>> pin_snapshot() override;
     // SQLite's WAL grows while a snapshot is pinned. Beyond this size the next checkpoint drops the
@@ -69,6 +89,7 @@ public:
     Status check_snapshot(View start) const override;
     Status install_snapshot(const std::string& path) override;
     Result<Compared> compare(View place) override;
+    bool preload_comparison(View place, const std::function<void()>& done) override;
     uint64_t comparison_revision() const override;
     void condemn(const Status& why) override;
     // Bytes of free pages inside the database: what was deleted makes room there, not on the disk.
@@ -109,6 +130,11 @@ private:
     explicit StateMachine(const StateMachineOptions& options);
     Status open_database();
     Status swap_file(const std::string& path);
+    bool begin_read();
+    bool end_read(const std::function<void()>& retry);
+    void begin_write();
+    std::vector<Bytes> run_commands(LogIndex first, const std::vector<View>& commands);
+    Result<std::vector<Bytes>> finish_batch(std::vector<Bytes> replies);
     void commit();
     bool pinned();
     void copy_more();
@@ -119,6 +145,10 @@ private:
     StateMachineOptions options_;
     std::unique_ptr<Db> db_;
     std::unique_ptr<Tables> tables_;
+    std::unique_ptr<PageLoader> loader_;  // null, like the next, without a loop
+    std::unique_ptr<Rehearsal> rehearsal_;
+    uint64_t rehearsed_ = 0;  // the last index
+    std::function<void()> resume_apply_;
     std::shared_ptr<Pins> pins_;
     uint64_t pinned_wal_bytes_max_ = UINT64_MAX;
     uint64_t uncommitted_ = 0;   // commands applied in the transaction that is open

@@ -196,4 +196,15 @@ void MirrorService::wish(wire::MirrorWish wish) {
     wish_in_role_ = leader_.state.mirror().since_ns;
 }
 
+bool MirrorService::preload(SessionId asker, const wire::AskMirrorT& ask, const Task& again) {
+    const Result<wire::MirrorQuestionT> question = wire::decode<wire::MirrorQuestion>(ask.body);
+    if (!question || question->to == 0 || !check_right(asker).is_ok()) return true;
+    const auto read = [&] {
+        const wire::MirrorWalkT walk = question->walk ? *question->walk : wire::MirrorWalkT();
+        ignore(leader_.state.difference(question->from, question->to, walk).status(),
+               "answer() reports it");
+    };
+    return leader_.state.try_read(read, leader_.guarded(again));
+}
+
 }  // namespace lumeofs::metad

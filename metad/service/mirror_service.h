@@ -32,6 +32,8 @@ public:
 
     Status prepare(SessionId asker, wire::MirrorStepT* step);
     Result<Bytes> answer(SessionId asker, const wire::AskMirrorT& question);
+    // False: answer() would wait for the disk, and `again` follows when more is in memory.
+    bool preload(SessionId asker, const wire::AskMirrorT& ask, const Task& again);
     void go_on();  // applying, if there is a cut for it
 
     // --- for administrators

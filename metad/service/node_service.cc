@@ -10,8 +10,10 @@
 #include "common/base/planted_bug.h"
 #include "common/base/words.h"
 #include "common/wire/codec.h"
+#include "metad/service/chunks/copy_checks.h"
 #include "metad/service/leader/addresses.h"
 #include "metad/service/leader/cluster_settings.h"
+#include "metad/service/leader/preload.h"
 #include "metad/service/registration.h"
 #include "metad/service/repair/errands.h"
 #include "metad/service/sessions/session_service.h"
@@ -113,16 +115,15 @@ void NodeService::handle(const std::shared_ptr<RpcPeer>& peer, const RpcRequest&
         if (is_out || sender_of(message->op) != caller.node)
             return request.responder.reply(Status(Errc::perm, "this key belongs to another node"));
     }
-    auto node_request = std::make_shared<wire::NodeRequestT>(std::move(*message));
-    leader_.consensus.read_barrier(leader_.guarded(
-        [this, peer, node_request, responder = request.responder](const Status& status) {
-            if (!status.is_ok()) {
-                responder.reply_ok(error_for(
-                    *node_request, status.code(), std::string(status.text()), NodeId{}, ""));
-                return;
-            }
-            dispatch(peer, *node_request, responder);
+    const auto asked = std::make_shared<const wire::NodeRequestT>(std::move(*message));
+    const Task serve = [this, peer, asked, responder = request.responder] {
+        leader_.consensus.read_barrier(leader_.guarded([=, this](const Status& status) {
+            if (status.is_ok()) return dispatch(peer, *asked, responder);
+            responder.reply_ok(
+                error_for(*asked, status.code(), std::string(status.text()), {}, ""));
         }));
+    };
+    if (preload(leader_, asked, serve)) serve();
 }
 
 // An outdated leader gives no lease and no order. The chunkd goes back to its registration.
@@ -167,7 +168,7 @@ void NodeService::dispatch(const std::shared_ptr<RpcPeer>& peer,
     } else if (const auto* report = request.op.AsChunkReport()) {
         answer(chunk_report(*report));
     } else if (const auto* digest = request.op.AsChunkDigest()) {
-        answer(compare(*digest));
+        compare_holdings(leader_, *digest, answer);
     } else {
         responder.reply(
             Status(Errc::protocol, "a node request without an operation that is known"));
@@ -574,16 +575,6 @@ wire::ConfigReplyT NodeService::chunk_report(const wire::ChunkReportT& op) {
     events_.reported(op);
     if (LiveNode* node = leader_.nodes.find(NodeId{op.node}))
         node->holdings_reported |= op.end == UINT64_MAX;
-    return reply;
-}
-
-wire::ConfigReplyT NodeService::compare(const wire::ChunkDigestT& op) {
-    wire::ConfigReplyT reply;
-    const auto expected =
-        leader_.state.holdings(NodeId{op.node}, ChunkId{op.after}, ChunkId{op.end}, op.count);
-    reply.differs = expected != wire::Holdings{op.count, op.sum};
-    if (LiveNode* node = leader_.nodes.find(NodeId{op.node}))
-        node->holdings_reported |= op.end == UINT64_MAX && !reply.differs;
     return reply;
 }
 

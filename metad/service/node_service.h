@@ -63,7 +63,6 @@ private:
     void give_orders(LiveNode& node, wire::HeartbeatReplyT* reply);
     wire::ConfigReplyT get_configs(const wire::GetConfigsT& op);
     wire::ConfigReplyT chunk_report(const wire::ChunkReportT& op);
-    wire::ConfigReplyT compare(const wire::ChunkDigestT& op);
 
     Leader& leader_;
     ConfigService& configs_;

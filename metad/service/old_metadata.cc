@@ -142,7 +142,9 @@ void OldMetadata::begin_generation(uint64_t generation) {
 
 // A page is left when none of its chunks has an old epoch.
 void OldMetadata::raise_epochs() {
-    const auto page = epoch_scan_.all(leader_.state, kRaisedAtOnce);
+    const auto page =
+        epoch_scan_.all(leader_.state, kRaisedAtOnce, leader_.guarded([this] { tick(); }));
+    if (page.is_loading) return;
     if (page.rows.empty()) return end_adoption();
     wire::ApplyConfigChangesT command;
     for (const ChunkRow& row : page.rows) {

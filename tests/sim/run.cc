@@ -59,7 +59,8 @@ public:
                    {.chunkds = Trouble::chunkds(seed, wishes),
                     .clients = clients(seed, wishes),
                     // Only with keys do clients have addresses that export rules can match.
-                    .keys = wishes.forces("keys") || wishes.forces("maintenance")}),
+                    .keys = wishes.forces("keys") || wishes.forces("maintenance"),
+                    .cold_metadata = seed % 5 == 3}),
           checkers_(cluster_),
           promises_(cluster_),
           lease_watch_(cluster_, promises_),

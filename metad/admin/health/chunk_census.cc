@@ -76,6 +76,7 @@ void ChunkCensus::count_page() {
 uint32_t ChunkCensus::count_copies(uint32_t most) {
     const auto page = node_ ? scan_.of_node(leader_.state, node_, most)
                             : scan_.under_replicated(leader_.state, members_, most);
+    if (page.is_loading) return most;  // ends this task
     for (const ChunkRow& row : page.rows) count(row);
     scan_.advance(page);
     return static_cast<uint32_t>(page.rows.size());
@@ -83,6 +84,7 @@ uint32_t ChunkCensus::count_copies(uint32_t most) {
 
 uint32_t ChunkCensus::count_stripes(uint32_t most) {
     const auto page = scan_.stripes_of_node(leader_.state, node_, most);
+    if (page.is_loading) return most;
     for (ChunkId id : page.rows) {
         if (const auto row = leader_.state.any_chunk(id)) count(*row);
     }

@@ -80,8 +80,14 @@ std::vector<std::string> FileFinder::names(const std::set<ChunkId>& chunks, Path
 void FileFinder::walk_on() {
     std::set<FileVersion>& files = running_.files;
     for (int page = 0; page < 2 && walk_.stage != PieceWalk::ended; ++page) {
-        for (const FileVersion& file :
-             leader_.state.files_with(running_.chunks, &walk_, kPiecesPerPage)) {
+        PieceWalk walk = walk_;
+        std::vector<FileVersion> found;
+        const auto read = [&] {
+            found = leader_.state.files_with(running_.chunks, &walk, kPiecesPerPage);
+        };
+        if (!leader_.state.try_read(read, lifetime_.guard([this] { walk_on(); }))) return;
+        walk_ = walk;
+        for (const FileVersion& file : found) {
             files.insert(file);
             if (files.size() > kNamed) files.erase(std::prev(files.end()));
         }

@@ -40,6 +40,7 @@ private:
     Leader& leader_;
     const Scope scope_;
     Timer next_;
+    Lifetime lifetime_;
     PieceWalk walk_{PieceWalk::ended};
     Search running_, last_;
     Nanos began_ = 0, rests_until_ = 0;

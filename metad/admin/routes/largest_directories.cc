@@ -33,8 +33,10 @@ public:
         return {};
     }
 
-    bool step() {
-        for (int pages = 0; pages < kLargestPagesPerStep && listed_.dir; ++pages) list_page();
+    std::optional<bool> step(const Task& retry) {
+        for (int pages = 0; pages < kLargestPagesPerStep && listed_.dir; ++pages) {
+            if (!list_page(retry)) return std::nullopt;
+        }
         if (!listed_.dir && !candidates_.empty()) report_largest();
         return !has_ended() && path_bytes_ < 256 * 1024;
     }
@@ -62,8 +64,15 @@ private:
         if (candidates_.size() > wanted_) candidates_.erase(std::prev(candidates_.end()));
     }
 
-    void list_page() {
-        const wire::MetaReplyT page = TreeView(state_, wire::kLiveView).page(listed_.dir, cookie_);
+    bool list_page(const Task& retry) {
+        wire::MetaReplyT page;
+        const auto read = [&] {
+            page = TreeView(state_, wire::kLiveView).page(listed_.dir, cookie_);
+            for (const auto& entry : page.entries) {
+                if (S_ISDIR(uint32_t{entry->type} << 12)) state_.sums_below(InodeId{entry->ino});
+            }
+        };
+        if (!state_.try_read(read, retry)) return false;
         for (const auto& entry : page.entries) {
             if (S_ISDIR(uint32_t{entry->type} << 12))
                 offer({InodeId{entry->ino}, listed_.depth + 1});
@@ -71,6 +80,7 @@ private:
         }
         if (page.at_end || page.entries.empty() || state_.sums_below(listed_.dir).dirs == 0)
             listed_ = {};
+        return true;
     }
 
     void report_largest() {
@@ -112,7 +122,9 @@ void find_largest(Office& at, const ApiRequest& given, const ApiDone& done) {
             at.leader.state, top, count, depth, by == "inodes" || by == "files");
         if (const Status read = search->resume(cursor); !read.is_ok()) return done(api_error(read));
         scan_in_steps(
-            at.leader, [search] { return search->step(); }, [=] { done(search->page()); });
+            at.leader,
+            [search](const Task& retry) { return search->step(retry); },
+            [=] { done(search->page()); });
     });
 }
 

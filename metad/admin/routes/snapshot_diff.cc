@@ -77,10 +77,13 @@ void answer_diff(Leader& leader,
         return TreeView(leader.state, diff.from).attr(diff.top) &&
                TreeView(leader.state, diff.to).attr(diff.top);
     };
-    const auto step = [=, &leader] {
+    const auto step = [=, &leader](const Task& retry) -> std::optional<bool> {
         if (!has_both_trees()) return false;
         TreeDiff& diff = page->diff;
-        leader.state.advance(&diff);
+        TreeDiff advanced = diff;
+        if (!leader.state.try_read([&] { leader.state.advance(&advanced); }, retry))
+            return std::nullopt;
+        diff = std::move(advanced);
         for (const TreeChange& change : std::exchange(diff.changes, {})) {
             page->items.push_back(change_json(change, top));
             page->bytes += top.size() + change.path.size() + change.old_path.size();

@@ -47,10 +47,12 @@ void flush_tree(Leader& leader, InodeId top, Task then) {
     flush->step(leader);
 }
 
-void scan_until(Leader& leader, Nanos end, const std::function<bool()>& step, const Task& answer) {
-    if (!step() || leader.loop.now() >= end) return answer();
-    leader.loop.after(kScanRest,
-                      leader.guarded([=, &leader] { scan_until(leader, end, step, answer); }));
+void scan_until(Leader& leader, Nanos end, const ScanStep& step, const Task& answer) {
+    const Task again = leader.guarded([=, &leader] { scan_until(leader, end, step, answer); });
+    const std::optional<bool> has_more = step(again);
+    if (!has_more) return;
+    if (!*has_more || leader.loop.now() >= end) return answer();
+    leader.loop.after(kScanRest, again);
 }
 
 }  // namespace
@@ -86,7 +88,7 @@ void with_scanned_directory(
     });
 }
 
-void scan_in_steps(Leader& leader, std::function<bool()> step, Task answer) {
+void scan_in_steps(Leader& leader, ScanStep step, Task answer) {
     scan_until(leader, leader.loop.now() + kScanTimePerRequest, step, answer);
 }
 

@@ -16,6 +16,8 @@ Status bad_cursor();
 void with_scanned_directory(
     Office& at, const ApiRequest& request, bool flushes, const ApiDone& done, const Found& then);
 // Calls `step` while it returns true and the request has time, then `answer` in the same task.
-void scan_in_steps(Leader& leader, std::function<bool()> step, Task answer);
+// A step returns nothing if it has passed `retry` to a StateMachine::try_read that failed.
+using ScanStep = std::function<std::optional<bool>(const Task& retry)>;
+void scan_in_steps(Leader& leader, ScanStep step, Task answer);
 
 }  // namespace lumeofs::metad

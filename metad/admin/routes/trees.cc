@@ -122,19 +122,20 @@ struct SnapshotListing : std::enable_shared_from_this<SnapshotListing> {
     static constexpr uint32_t kPiecesPerStep = 500;
 
     void correct_holds(Leader& leader) {
+        const Task again =
+            leader.guarded([&leader, self = shared_from_this()] { self->correct_holds(leader); });
         for (uint32_t left = kPiecesPerStep; next < rows.size() && left > 0;) {
             SnapshotRow& row = rows[next];
-            const auto shared = row.holds == 0 ? StateMachine::SharedHolds()
-                                               : leader.state.shared_holds(row.id, after, left);
+            StateMachine::SharedHolds shared;
+            const auto read = [&] { shared = leader.state.shared_holds(row.id, after, left); };
+            if (row.holds != 0 && !leader.state.try_read(read, again)) return;
             row.holds -= std::min(row.holds, shared.bytes);
             after = shared.pieces == left ? shared.last : 0;
             if (after == 0) ++next;
             left -= std::max(shared.pieces, 1U);
         }
         if (next == rows.size() || --steps_left == 0) return then(rows);
-        leader.loop.after(kMillisecond, leader.guarded([&leader, self = shared_from_this()] {
-            self->correct_holds(leader);
-        }));
+        leader.loop.after(kMillisecond, again);
     }
 
     std::vector<SnapshotRow> rows;

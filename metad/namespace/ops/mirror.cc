@@ -84,7 +84,7 @@ std::string MirrorSteps::free_name(std::string name) {
 
 // The tree as it is now is this cut.
 wire::MirrorCut MirrorSteps::keep(const wire::MirrorCut& cut) {
-    InodeRow root = *t_.inodes.load(kRootInode);
+    InodeRow root = t_.inodes.load(kRootInode).value_or(InodeRow());
     add_snapshot(ctx_, root, free_name(fmt::format("mirror-{}", cut.number())));
     return {cut.number(), cut.taken_ns(), cut.fence_ns(), ctx_.index};
 }
@@ -96,7 +96,7 @@ void MirrorSteps::take_pending() {
 void MirrorSteps::drop(wire::MirrorCut& cut) {
     const std::optional<SnapshotRow> snapshot =
         t_.snapshots.load(std::exchange(cut, {}).snapshot());
-    InodeRow root = *t_.inodes.load(kRootInode);
+    InodeRow root = t_.inodes.load(kRootInode).value_or(InodeRow());
     if (snapshot) drop_snapshot(ctx_, root, *snapshot);
 }
 

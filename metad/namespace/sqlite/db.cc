@@ -8,6 +8,7 @@
 
 #include "common/base/assert.h"
 #include "common/base/planted_bug.h"
+#include "metad/namespace/sqlite/page_loader.h"
 
 namespace lumeofs::metad {
 
@@ -127,6 +128,8 @@ Status Db::check_not_newer(int revision) {
 void Db::set_revision() { exec(fmt::format("PRAGMA user_version={}", kRevision).c_str()); }
 
 Db::~Db() {
+    savepoint_.reset();
+    release_.reset();
     if (reading_ || writing_) sqlite3_exec(handle_, "ROLLBACK", nullptr, nullptr, nullptr);
     sqlite3_close_v2(copier_);
     sqlite3_close_v2(handle_);
@@ -135,6 +138,7 @@ Db::~Db() {
 void Db::fail(Errc code, std::string_view what) {
     if (failed()) return;
     error_ = Status(code, what);
+    if (is_void()) return;  // a real error recurs in the next attempt
     if (on_error_ && !planted_bug("ns.unreadable_is_no_row")) on_error_(error_);
 }
 
@@ -165,9 +169,63 @@ void Db::commit() {
     exec("COMMIT");
     if (failed()) sqlite3_exec(handle_, "ROLLBACK", nullptr, nullptr, nullptr);
     writing_ = false;
+    // Frames are not aligned, so the kernel reads the pages of an old WAL before it changes them.
+    constexpr uint64_t kFrameBytes = kPageBytes + 24;
+    constexpr size_t kWalAheadBytes = size_t{2} << 20;
+    if (can_attempt())
+        loader_->read_ahead(PageLoader::wal, wal_pages_ * kFrameBytes, kWalAheadBytes);
 }
 
-uint64_t Db::changes() const { return static_cast<uint64_t>(sqlite3_total_changes64(handle_)); }
+void Db::roll_back() {
+    exec("ROLLBACK");
+    writing_ = false;
+    ++rollbacks_;
+}
+
+void Db::attach(PageLoader& loader) {
+    loader_ = &loader;
+    PageSums::attach(handle_, loader_);
+    savepoint_ = std::make_unique<Statement>(*this, "SAVEPOINT attempt");
+    release_ = std::make_unique<Statement>(*this, "RELEASE attempt");
+}
+
+bool Db::is_void() const { return loader_ != nullptr && loader_->has_missed(); }
+
+void Db::begin_attempt(bool writes) {
+    LFS_ASSERT(writing_ || !writes);
+    ensure_read();
+    attempt_writes_ = writes;
+    if (writes) savepoint_->run();
+    loader_->begin_attempt(writes);
+}
+
+bool Db::end_attempt() {
+    const bool was_void = is_void();
+    loader_->end_attempt();
+    if (was_void) {
+        error_ = Status();
+        if (sqlite3_get_autocommit(handle_) != 0) fail(Errc::io, "SQLite ended the transaction");
+    }
+    if (was_void && attempt_writes_) {
+        exec("ROLLBACK TO attempt");
+        ++rollbacks_;
+    }
+    if (attempt_writes_) release_->run();
+    return !was_void;
+}
+
+Result<std::unique_ptr<Db>> Db::open_sibling() const {
+    std::unique_ptr<Db> db(new Db());
+    const int code =
+        sqlite3_open_v2(path_.c_str(), &db->handle_, kOpenFlags, sums_->name().c_str());
+    if (code != SQLITE_OK) return Status(errc_of(code), sqlite3_errstr(code));
+    LFS_TRY(db->configure({.path = path_, .vfs = vfs_, .page_cache_bytes = uint64_t{2} << 20}));
+    return db;
+}
+
+uint64_t Db::changes() const {
+    return static_cast<uint64_t>(sqlite3_total_changes64(handle_)) + skipped_;
+}
 
 bool Db::checkpoint() {
     LFS_ASSERT(!writing_);
@@ -247,6 +305,8 @@ Result<Bytes> Db::read_file(uint64_t offset, size_t length) {
     Bytes bytes(length);
     const int code = file->pMethods->xRead(
         file, bytes.data(), static_cast<int>(length), static_cast<sqlite3_int64>(offset));
+    // Backups and transfers of the state read the file from its start to its end.
+    if (can_attempt()) loader_->read_ahead(PageLoader::database, offset + length, 4 * length);
     if (code == SQLITE_OK) return bytes;
     fail(errc_of(code), "cannot read the database file");
     return error_;
@@ -296,12 +356,14 @@ Status Db::load_from(const std::string& path) {
     return ok_status();
 }
 
-Statement::Statement(Db& db, const char* sql) : db_(db) {
-    if (db.failed()) return;
-    const int code =
-        sqlite3_prepare_v3(db.handle_, sql, -1, SQLITE_PREPARE_PERSISTENT, &stmt_, nullptr);
+Statement::Statement(Db& db, const char* sql) : db_(db), sql_(sql) { prepare(); }
+
+void Statement::prepare() {
+    if (db_.failed()) return;
+    const int code = sqlite3_prepare_v3(
+        db_.handle_, sql_.c_str(), -1, SQLITE_PREPARE_PERSISTENT, &stmt_, nullptr);
     if (code != SQLITE_OK) {
-        db.fail(errc_of(code), fmt::format("{}: {}", sql, sqlite3_errmsg(db.handle_)));
+        db_.fail(errc_of(code), fmt::format("{}: {}", sql_, sqlite3_errmsg(db_.handle_)));
     }
 }
 
@@ -309,6 +371,7 @@ Statement::~Statement() { sqlite3_finalize(stmt_); }
 
 void Statement::begin_use(size_t values) {
     LFS_ASSERT(!in_use_);
+    if (stmt_ == nullptr) prepare();  // it was constructed in a void attempt
     // SQLite ignores a value that the text does not name, and takes NULL for one that is not given.
     LFS_ASSERT(stmt_ == nullptr ||
                static_cast<size_t>(sqlite3_bind_parameter_count(stmt_)) == values);
@@ -335,11 +398,14 @@ Statement::Cursor::~Cursor() {
 
 bool Statement::Cursor::next() {
     Db& db = statement_->db_;
-    if (db.failed() || statement_->stmt_ == nullptr) return false;
+    if (db.failed() || statement_->stmt_ == nullptr) {
+        ++db.skipped_;
+        return false;
+    }
     const int code = sqlite3_step(statement_->stmt_);
     db.rows_read_ += code == SQLITE_ROW ? 1 : 0;
     if (code == SQLITE_ROW) return true;
-    if (code != SQLITE_DONE) {
+    if (code != SQLITE_DONE && (!db.is_void() || db.loader_->must_stop())) {
         db.fail(errc_of(code),
                 fmt::format("{}: {}", sqlite3_sql(statement_->stmt_), sqlite3_errmsg(db.handle())));
     }

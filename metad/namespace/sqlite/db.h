@@ -31,6 +31,8 @@ struct sqlite3_stmt;
 
 namespace lumeofs::metad {
 
+class Statement;
+
 struct DbOptions {
     std::string path;  // "" = in memory, without checksums
     std::string vfs;   // "" = default
@@ -72,7 +74,22 @@ public:
     bool writing() const { return writing_; }
     void ensure_read();
 
+    // An attempt does not wait for the disk. A statement that misses a page gives no further rows,
+    // and later ones may do nothing at all; the attempt is void then. An attempt that `writes`
+    // requires begin(). end_attempt() returns false for a void one, and has undone its changes.
+    void attach(PageLoader& loader);
+    bool can_attempt() const { return loader_ != nullptr && !failed(); }
+    void begin_attempt(bool writes);
+    bool end_attempt();
+    bool is_void() const;  // no row that is read now may be remembered
+    uint64_t rollbacks() const { return rollbacks_; }
+
+    // Another connection to the same files, for another thread. It must end before this one.
+    Result<std::unique_ptr<Db>> open_sibling() const;
+    void roll_back();  // instead of commit()
+
     // Rows inserted, updated or deleted on this connection so far.
+    // Each statement that is skipped after an error counts as one, so a budget of rows runs out.
     uint64_t changes() const;
     uint64_t rows_read() const { return rows_read_; }  // that statements have given
 
@@ -111,6 +128,11 @@ private:
     bool reading_ = false;
     uint64_t wal_pages_ = 0;
     uint64_t rows_read_ = 0;
+    uint64_t skipped_ = 0;
+    uint64_t rollbacks_ = 0;
+    PageLoader* loader_ = nullptr;
+    bool attempt_writes_ = false;
+    std::unique_ptr<Statement> savepoint_, release_;
     std::string path_;
     std::string vfs_;
     std::unique_ptr<PageSums> sums_;  // under the files of this connection
@@ -167,6 +189,7 @@ public:
     }
 
 private:
+    void prepare();
     void begin_use(size_t values);
     void bind(int position, uint64_t value);
     void bind(int position, uint32_t value) { bind(position, uint64_t{value}); }
@@ -182,6 +205,7 @@ private:
     }
 
     Db& db_;
+    const std::string sql_;
     sqlite3_stmt* stmt_ = nullptr;
     bool in_use_ = false;
 };

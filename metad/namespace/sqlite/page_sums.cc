@@ -11,6 +11,7 @@
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "metad/namespace/sqlite/copy_witness.h"
+#include "metad/namespace/sqlite/page_loader.h"
 
 namespace lumeofs::metad {
 
@@ -51,6 +52,7 @@ struct SummedFile {
     const char* path;
     PageSums::Shared* shared;
     WalIndex::Held held;
+    PageLoader* loader;  // null: reads block
 };
 
 SummedFile& of(sqlite3_file* file) { return *reinterpret_cast<SummedFile*>(file); }
@@ -61,6 +63,20 @@ PageSums::Shared& shared(sqlite3_vfs* vfs) {
     return *static_cast<PageSums::Shared*>(vfs->pAppData);
 }
 sqlite3_vfs* below(sqlite3_vfs* vfs) { return shared(vfs).below; }
+
+// A missing page must end only its statement. After SQLITE_IOERR, FULL, NOMEM or INTERRUPT, SQLite
+// would roll back the whole transaction (sqlite3VdbeHalt), and after BUSY it could sleep.
+int read_below(sqlite3_file* file, void* into, int amount, sqlite3_int64 offset) {
+    if (PageLoader* loader = of(file).loader) {
+        const PageLoader::Outcome outcome =
+            loader->read(of(file).kind == Kind::wal ? PageLoader::wal : PageLoader::database,
+                         static_cast<uint64_t>(offset),
+                         {static_cast<uint8_t*>(into), static_cast<size_t>(amount)});
+        if (outcome == PageLoader::Outcome::done) return SQLITE_OK;
+        if (outcome == PageLoader::Outcome::missing) return SQLITE_PERM;
+    }
+    return below(file)->pMethods->xRead(below(file), into, amount, offset);
+}
 
 uint64_t sum_of(const uint8_t* page, sqlite3_int64 offset) {
     return checksum_seeded({page, kSummed}, static_cast<uint64_t>(offset / kPage) + 1);
@@ -110,9 +126,8 @@ int check_frame(sqlite3_file* file, const uint8_t* page, sqlite3_int64 page_at) 
     const sqlite3_int64 before_at = frame_at == kWalHeader ? 24 : frame_at - kFrame + 16;
     uint8_t before[8];
     uint8_t header[kFrameHeader];
-    const sqlite3_io_methods& io = *below(file)->pMethods;
-    int code = io.xRead(below(file), before, sizeof before, before_at);
-    if (code == SQLITE_OK) code = io.xRead(below(file), header, sizeof header, frame_at);
+    int code = read_below(file, before, sizeof before, before_at);
+    if (code == SQLITE_OK) code = read_below(file, header, sizeof header, frame_at);
     if (code != SQLITE_OK) return code;
     WalSum sum{get_be(before), get_be(before + 4)};
     sum = wal_sum(sum, header, 8);
@@ -126,7 +141,7 @@ int read_partial_pages(sqlite3_file* file, void* into, int amount, sqlite3_int64
     const auto skipped = static_cast<int>(offset % kPage);
     const int size = (skipped + amount + kPage - 1) / kPage * kPage;
     Bytes pages(static_cast<size_t>(size));
-    int code = below(file)->pMethods->xRead(below(file), pages.data(), size, offset - skipped);
+    int code = read_below(file, pages.data(), size, offset - skipped);
     if (code == SQLITE_OK || code == SQLITE_IOERR_SHORT_READ)
         code = check_pages(of(file), pages.data(), size, offset - skipped);
     if (code == SQLITE_OK) std::memcpy(into, pages.data() + skipped, static_cast<size_t>(amount));
@@ -137,7 +152,7 @@ int x_read(sqlite3_file* file, void* into, int amount, sqlite3_int64 offset) {
     const bool has_pages = of(file).kind == Kind::database && offset + amount > kDatabaseHeader;
     if (has_pages && (offset % kPage != 0 || amount % kPage != 0))
         return read_partial_pages(file, into, amount, offset);
-    const int code = below(file)->pMethods->xRead(below(file), into, amount, offset);
+    const int code = read_below(file, into, amount, offset);
     if (code != SQLITE_OK) return code;
     const auto* bytes = static_cast<const uint8_t*>(into);
     if (has_pages) return check_pages(of(file), bytes, amount, offset);
@@ -292,6 +307,7 @@ int x_open(sqlite3_vfs* vfs, const char* path, sqlite3_file* file, int flags, in
     of(file).path = path;  // SQLite keeps it for as long as the file is open
     of(file).shared = &shared(vfs);
     of(file).held = {};
+    of(file).loader = nullptr;
     of(file).base.pMethods = &kMethods;
     return SQLITE_OK;
 }
@@ -381,6 +397,14 @@ Result<bool> PageSums::drop_void_wal(sqlite3* connection, bool is_new) {
     LFS_LOG(warn, "{}-wal is damaged, and is dropped: the database is whole without it", database);
     LFS_TRY(witness.remove(database + "-wal"));
     return true;
+}
+
+void PageSums::attach(sqlite3* connection, PageLoader* loader) {
+    for (const int which : {SQLITE_FCNTL_FILE_POINTER, SQLITE_FCNTL_JOURNAL_POINTER}) {
+        sqlite3_file* file = nullptr;
+        sqlite3_file_control(connection, "main", which, &file);
+        if (file != nullptr && file->pMethods == &kMethods) of(file).loader = loader;
+    }
 }
 
 PageSums::~PageSums() { sqlite3_vfs_unregister(vfs_.get()); }

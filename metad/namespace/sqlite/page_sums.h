@@ -28,6 +28,8 @@ struct sqlite3_vfs;
 
 namespace lumeofs::metad {
 
+class PageLoader;
+
 class PageSums {
 public:
     static constexpr int kPageBytes = 4096;
@@ -52,6 +54,9 @@ public:
     // After the first read of a database: does its WAL fit it (copy_witness.h)? True: the WAL was
     // removed, and the database must be opened anew. Errc::corrupt: it is damaged.
     Result<bool> drop_void_wal(sqlite3* connection, bool is_new);
+
+    // This connection's reads go through `loader` from now on. Requires: it has opened the WAL.
+    static void attach(sqlite3* connection, PageLoader* loader);
 
     struct Shared;
 

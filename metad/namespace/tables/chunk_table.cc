@@ -83,7 +83,8 @@ MapTable::MapTable(Db& db, ChunkUserTable& users)
       replace_(db,
                "INSERT INTO map VALUES(?1,?2,?3,?4,?5,?6) ON CONFLICT(ino, idx) DO UPDATE SET"
                " chunk=?3, valid_to=?4, born=?5, blocks=?6"),
-      delete_(db, "DELETE FROM map WHERE ino=?1 AND idx=?2") {}
+      delete_(db, "DELETE FROM map WHERE ino=?1 AND idx=?2"),
+      recent_(db) {}
 
 namespace {
 MapRow read_map(const Statement::Cursor& cursor) {
@@ -183,7 +184,8 @@ ChunkTable::ChunkTable(Db& db, Totals& totals, StripeTable& stripes)
       put_node_(db,
                 "INSERT INTO chunk_node VALUES(?1,?2,?3) ON CONFLICT(node, chunk) DO UPDATE SET"
                 " role=?3"),
-      delete_node_(db, "DELETE FROM chunk_node WHERE node=?1 AND chunk=?2") {}
+      delete_node_(db, "DELETE FROM chunk_node WHERE node=?1 AND chunk=?2"),
+      recent_(db) {}
 
 std::vector<ChunkRow> ChunkTable::collect(Statement::Cursor cursor) {
     std::vector<ChunkRow> found;

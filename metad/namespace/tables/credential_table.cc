@@ -7,24 +7,25 @@ namespace lumeofs::metad {
 
 CredentialTable::CredentialTable(Db& db)
     : all_(db, "SELECT * FROM credential"),
-      replace_(db,
-               "INSERT INTO credential VALUES(?1,?2) ON CONFLICT(id) DO UPDATE SET encoded=?2") {}
+      replace_(db, "INSERT INTO credential VALUES(?1,?2) ON CONFLICT(id) DO UPDATE SET encoded=?2"),
+      db_(db) {}
 
 const Credentials& CredentialTable::all() {
-    if (rows_) return *rows_;
-    rows_.emplace();
+    if (is_loaded_) return rows_;
+    rows_.clear();
     for (Statement::Cursor cursor = all_.start(); cursor.next();) {
         const std::string text = cursor.text(1);
         auto row = wire::decode<wire::Credential>(Bytes(text.begin(), text.end()));
-        if (row) rows_->emplace(cursor.u64(0), std::move(*row));
+        if (row) rows_.emplace(cursor.u64(0), std::move(*row));
     }
-    return *rows_;
+    is_loaded_ = !db_.is_void();
+    return rows_;
 }
 
 void CredentialTable::save(wire::CredentialT row, View encoded) {
     const uint64_t id = row.id;
     replace_.run(id, encoded);
-    if (rows_) rows_->insert_or_assign(id, std::move(row));
+    if (is_loaded_) rows_.insert_or_assign(id, std::move(row));
 }
 
 AuditTable::AuditTable(Db& db)

@@ -17,11 +17,14 @@ public:
     explicit CredentialTable(Db& db);
     const Credentials& all();
     void save(wire::CredentialT row, View encoded);
+    void forget() { is_loaded_ = false; }
 
 private:
     Statement all_;
     Statement replace_;
-    std::optional<Credentials> rows_;
+    const Db& db_;
+    Credentials rows_;
+    bool is_loaded_ = false;
 };
 
 // The newest kKept orders.

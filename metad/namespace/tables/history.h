@@ -89,6 +89,7 @@ public:
     // One sentence for each old row that breaks I19.
     std::vector<std::string> check();
     uint64_t count();
+    void forget_derived() { covers_.clear(); }
 
 private:
     enum Kind { kInodes, kDentries, kXattrs, kInlineData, kPieces, kKinds };

@@ -2,7 +2,7 @@
 // LateTables: the tables of cluster format 3. The command that sets this format creates them, so
 // the previous release can open the database until then.
 //
-// Their rows are index entries of other rows, and do not count towards kMaxRowsPerCommand.
+// Their rows are small, mostly index entries, and do not count towards kMaxRowsPerCommand.
 // single-thread: the metad loop.
 #pragma once
 
@@ -22,6 +22,9 @@ public:
         " PRIMARY KEY(ino, session)) WITHOUT ROWID;"
         "CREATE TABLE orphan_quota(ino INTEGER, level INTEGER, dir INTEGER,"
         " PRIMARY KEY(ino, level)) WITHOUT ROWID;"
+        "CREATE TABLE quota_loan(session INTEGER, account INTEGER, inodes INTEGER,"
+        " PRIMARY KEY(session, account)) WITHOUT ROWID;"
+        "CREATE INDEX quota_loan_account ON quota_loan(account, session, inodes);"
         "CREATE TABLE young_trash(entry INTEGER PRIMARY KEY)";
 
     explicit LateTables(Db& db)
@@ -31,6 +34,7 @@ public:
     }
 
     bool exist() const { return exist_; }
+    void set_exist(bool exist) { exist_ = exist; }  // after a rollback
     void create() {
         db_.exec(kCreate);
         exist_ = true;

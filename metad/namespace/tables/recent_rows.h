@@ -5,6 +5,7 @@
 // It must never say anything but what the database would: metads differ in what they remember, and
 // apply alike (I4). So each statement that changes the table goes with a put() or a forget().
 // After an error of the database it may have rows that were never written; no answer rests on them.
+// A void attempt (db.h) bypasses it, and a rollback empties it.
 // single-thread: the metad loop.
 #pragma once
 
@@ -12,6 +13,8 @@
 #include <cstdint>
 #include <optional>
 #include <utility>
+
+#include "metad/namespace/sqlite/db.h"
 
 namespace lumeofs::metad {
 
@@ -24,11 +27,15 @@ public:
         bool operator==(const Key&) const = default;
     };
 
+    explicit RecentRows(const Db& db) : db_(db) {}
+
     // `read` asks the database. That there is no row is remembered too.
     template <typename Read>
     std::optional<Row> load(Key key, Read read) {
-        if (place(key).key != key) put(key, read());
-        return place(key).row;
+        if (const Place& there = place(key); there.key == key && !db_.is_void()) return there.row;
+        std::optional<Row> row = read();
+        if (!db_.is_void()) put(key, row);
+        return row;
     }
     Row* find(Key key) {  // null: not remembered, or there is none
         Place& there = place(key);
@@ -43,8 +50,13 @@ private:
         std::optional<Key> key;
         std::optional<Row> row;
     };
-    Place& place(Key key) { return places_[(key.id * 31 + key.part) % places_.size()]; }
+    Place& place(Key key) {
+        if (std::exchange(rollbacks_, db_.rollbacks()) != db_.rollbacks()) forget_all();
+        return places_[(key.id * 31 + key.part) % places_.size()];
+    }
 
+    const Db& db_;
+    uint64_t rollbacks_ = 0;
     std::array<Place, 128> places_;
 };
 

@@ -41,6 +41,9 @@ public:
     // Those of the directory and of all above it, the nearest first.
     std::vector<RuleRow> quotas_over(InodeId dir);
 
+    void forget_derived() { nearest_.clear(); }
+    void look_for_any();
+
 private:
     // The nearest inodes that have one; 0: none has.
     struct Nearest {
@@ -50,7 +53,6 @@ private:
         bool policy = false, trash = false, quota = false, owner_quota = false;
     };
     Nearest nearest(InodeId ino);
-    void look_for_any();
 
     InodeTable& inodes_;
     Statement select_;

@@ -27,7 +27,9 @@ SessionTable::SessionTable(Db& db, Totals& totals)
       count_fences_(db, "SELECT count(*) FROM fence"),
       trim_fences_(db,
                    "DELETE FROM fence WHERE number IN (SELECT number FROM fence ORDER BY number"
-                   " LIMIT ?1)") {}
+                   " LIMIT ?1)"),
+      states_(db),
+      sequences_(db) {}
 
 namespace {
 SessionRow read_session(const Statement::Cursor& cursor) {

@@ -22,9 +22,16 @@ SnapshotTable::SnapshotTable(Db& db)
       insert_(db, "INSERT INTO snapshot VALUES(?1,?2,?3,?4,?5,?6,?7,0)"),
       rename_(db, "UPDATE snapshot SET name=?2 WHERE id=?1"),
       hold_(db, "UPDATE snapshot SET holds=holds+?2 WHERE id=?1"),
-      delete_(db, "DELETE FROM snapshot WHERE id=?1") {
-    Statement every(db, "SELECT id, root, name FROM snapshot");
-    for (Statement::Cursor row = every.start(); row.next();) {
+      delete_(db, "DELETE FROM snapshot WHERE id=?1"),
+      every_(db, "SELECT id, root, name FROM snapshot") {
+    reload();
+}
+
+void SnapshotTable::reload() {
+    live_.clear();
+    removed_.clear();
+    by_root_.clear();
+    for (Statement::Cursor row = every_.start(); row.next();) {
         const bool is_removed = row.blob(2).empty();
         (is_removed ? removed_ : live_).insert(row.u64(0));
         if (!is_removed) by_root_[row.id<InodeId>(1)].insert(row.u64(0));

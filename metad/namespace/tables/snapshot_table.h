@@ -22,6 +22,7 @@ public:
         " files INTEGER, dirs INTEGER, bytes INTEGER, holds INTEGER);"
         "CREATE INDEX snapshot_name ON snapshot(root, name)";
     explicit SnapshotTable(Db& db);
+    void reload();
 
     // --- of those that are not removed
     const std::set<uint64_t>& all() const { return live_; }
@@ -43,6 +44,7 @@ private:
     Statement rename_;
     Statement hold_;
     Statement delete_;
+    Statement every_;
     std::set<uint64_t> live_, removed_;
     std::map<InodeId, std::set<uint64_t>> by_root_;
 };

@@ -4,14 +4,31 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/base/planted_bug.h"
 
 namespace lumeofs::metad {
 
 void Tables::complain(std::string sentence) {
     constexpr size_t kKept = 100;
-    if (db.failed()) return;
+    if (db.failed() || db.is_void()) return;
     LFS_LOG(error, "entry {}: {}", state.applied, sentence);
     if (complaints.size() < kKept) complaints.push_back(std::move(sentence));
+}
+
+void Tables::restore(const Memory& earlier) {
+    state = earlier.state;
+    if (!planted_bug("ns.rollback_keeps_sums")) tree.restore(earlier.tree);
+    late.set_exist(earlier.has_late_tables);
+    snapshots.reload();
+    rules.look_for_any();
+    credentials.forget();
+    forget_derived();
+}
+
+void Tables::forget_derived() {
+    rules.forget_derived();
+    history.forget_derived();
+    trash.forget_derived();
 }
 
 void Tables::write_memory() {

@@ -39,6 +39,7 @@ public:
     std::vector<TrashRow> oldest_young(uint64_t before, uint32_t limit);
     std::vector<TrashRow> newest_first(uint64_t before, uint32_t limit);
     std::vector<TrashRow> of_inode(InodeId ino, uint64_t after, uint64_t before);
+    void forget_derived() { maybe_any_ = true; }
 
 private:
     LateTables& late_;

@@ -159,6 +159,17 @@ void TreeTable::carry_up() {
     }
 }
 
+TreeTable::Unwritten TreeTable::unwritten() const {
+    return {{unwritten_.begin(), unwritten_.end()}, charged_, counted_below_};
+}
+
+void TreeTable::restore(const Unwritten& earlier) {
+    to_carry_.clear();
+    unwritten_ = {earlier.sums.begin(), earlier.sums.end()};
+    charged_ = earlier.charged;
+    counted_below_ = earlier.counted_below;
+}
+
 void TreeTable::write() {
     carry_up();
     for (const auto& [dir, sums] : std::exchange(unwritten_, {}))

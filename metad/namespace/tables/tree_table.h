@@ -18,6 +18,7 @@
 #include <map>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "metad/namespace/tables/hold_table.h"
 #include "metad/namespace/tables/inode_table.h"
@@ -53,6 +54,17 @@ public:
     void write();
     void count_all();  // for a database that had no sums
 
+    // Reads the directories above those that were charged. Afterwards, reads change nothing here.
+    void carry_up();
+    // All that is not in the database yet. Requires: carry_up().
+    struct Unwritten {
+        std::vector<std::pair<InodeId, Sums>> sums;
+        std::set<InodeId> charged;
+        uint64_t counted_below = 0;
+    };
+    Unwritten unwritten() const;
+    void restore(const Unwritten& earlier);
+
     Accounting accounting() const;
     void count_owners();  // the first or next step; requires: format 2, and accounting is not on
     // The next `limit` accounts of owners, and possibly further ones or some without usage.
@@ -62,7 +74,6 @@ private:
     void charge_owners(const InodeRow* before, const InodeRow* after);
     void charge_held(const InodeRow* before, const InodeRow* after);
     void add(InodeId dir, const Sums& more);
-    void carry_up();
     Sums stored(InodeId dir);
 
     Db& db_;

@@ -115,4 +115,21 @@ void CopyChecks::done(NodeId primary, ChunkId chunk, uint64_t order) {
     if (it->second.nodes.empty()) missing_.erase(it);
 }
 
+void compare_holdings(Leader& leader,
+                      const wire::ChunkDigestT& op,
+                      const std::function<void(const wire::ConfigReplyT&)>& answer) {
+    const NodeId id{op.node};
+    std::optional<wire::Holdings> expected;
+    const auto read = [&] {
+        expected = leader.state.holdings(id, ChunkId{op.after}, ChunkId{op.end}, op.count);
+    };
+    const auto again = [=, &leader] { compare_holdings(leader, op, answer); };
+    if (!leader.state.try_read(read, leader.guarded(again))) return;
+    wire::ConfigReplyT reply;
+    reply.differs = expected != wire::Holdings{op.count, op.sum};
+    if (LiveNode* node = leader.nodes.find(id))
+        node->holdings_reported |= op.end == UINT64_MAX && !reply.differs;
+    answer(reply);
+}
+
 }  // namespace lumeofs::metad

@@ -63,4 +63,9 @@ private:
     bool promoting_ = false;
 };
 
+// Tells a chunkd whether its digest of a range differs from the copies that it should hold.
+void compare_holdings(Leader& leader,
+                      const wire::ChunkDigestT& op,
+                      const std::function<void(const wire::ConfigReplyT&)>& answer);
+
 }  // namespace lumeofs::metad

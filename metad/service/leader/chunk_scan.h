@@ -5,13 +5,18 @@
 // Reading does not move the position. The job advances over the rows that it has handled, and so
 // can stop within a page or read it again. The table may change between pages: a pass returns, in
 // ascending order of ID, every row that exists throughout it.
+//
+// A page that is not in memory has no rows and does not end the pass. It is loaded in the
+// background, and the job reads it at its next tick or in `loaded`.
 // single-thread: the metad loop.
 #pragma once
 
+#include <functional>
+#include <memory>
 #include <utility>
 #include <vector>
 
-#include "metad/namespace/state_reads.h"
+#include "metad/namespace/state_machine.h"
 
 namespace lumeofs::metad {
 
@@ -21,6 +26,7 @@ struct ScanPage {
     ChunkId last_id;  // of the last row; 0 if there is none
     // The page is not full, or reaches the end of the scan's range. It may have rows beyond it.
     bool ends_pass = false;
+    bool is_loading = false;
 };
 
 class ChunkScan {
@@ -29,24 +35,49 @@ public:
     // Over the IDs in (after, end].
     ChunkScan(ChunkId after, ChunkId end) : start_(after), end_(end), position_(after) {}
 
-    // The next `limit` rows. ChunkReads describes the selections.
-    ScanPage<ChunkRow> all(ChunkReads& state, uint32_t limit) const {
-        return page_of(state.chunks(position_, limit), limit);
+    // The next `limit` rows. ChunkReads describes the selections. `loaded` needs a guard.
+    using Loaded = std::function<void()>;
+    ScanPage<ChunkRow> all(StateMachine& state, uint32_t limit, const Loaded& loaded = {}) {
+        return read<ChunkRow>(state, limit, loaded, [=, &state](ChunkId after) {
+            return state.chunks(after, limit);
+        });
     }
-    ScanPage<ChunkRow> of_node(ChunkReads& state, NodeId node, uint32_t limit) const {
-        return page_of(state.chunks_of_node(node, position_, limit), limit);
+    ScanPage<ChunkRow> of_node(StateMachine& state,
+                               NodeId node,
+                               uint32_t limit,
+                               const Loaded& loaded = {}) {
+        return read<ChunkRow>(state, limit, loaded, [=, &state](ChunkId after) {
+            return state.chunks_of_node(node, after, limit);
+        });
     }
-    ScanPage<ChunkRow> under_replicated(ChunkReads& state, uint32_t members, uint32_t limit) const {
-        return page_of(state.under_replicated(members, position_, limit), limit);
+    ScanPage<ChunkRow> under_replicated(StateMachine& state,
+                                        uint32_t members,
+                                        uint32_t limit,
+                                        const Loaded& loaded = {}) {
+        return read<ChunkRow>(state, limit, loaded, [=, &state](ChunkId after) {
+            return state.under_replicated(members, after, limit);
+        });
     }
-    ScanPage<ChunkRow> overfull(ChunkReads& state, uint32_t limit) const {
-        return page_of(state.overfull(position_, limit), limit);
+    ScanPage<ChunkRow> overfull(StateMachine& state, uint32_t limit, const Loaded& loaded = {}) {
+        return read<ChunkRow>(state, limit, loaded, [=, &state](ChunkId after) {
+            return state.overfull(after, limit);
+        });
     }
-    ScanPage<ChunkRow> with_marks(ChunkReads& state, size_t marks, uint32_t limit) const {
-        return page_of(state.chunks_with_marks(marks, position_, limit), limit);
+    ScanPage<ChunkRow> with_marks(StateMachine& state,
+                                  size_t marks,
+                                  uint32_t limit,
+                                  const Loaded& loaded = {}) {
+        return read<ChunkRow>(state, limit, loaded, [=, &state](ChunkId after) {
+            return state.chunks_with_marks(marks, after, limit);
+        });
     }
-    ScanPage<ChunkId> stripes_of_node(ChunkReads& state, NodeId node, uint32_t limit) const {
-        return page_of(state.stripes_of_node(node, position_, limit), limit);
+    ScanPage<ChunkId> stripes_of_node(StateMachine& state,
+                                      NodeId node,
+                                      uint32_t limit,
+                                      const Loaded& loaded = {}) {
+        return read<ChunkId>(state, limit, loaded, [=, &state](ChunkId after) {
+            return state.stripes_of_node(node, after, limit);
+        });
     }
 
     // The next page begins after `id`.
@@ -72,16 +103,55 @@ private:
     static ChunkId id_of(const ChunkRow& row) { return row.id; }
     static ChunkId id_of(ChunkId id) { return id; }
 
-    template <typename Row>
-    ScanPage<Row> page_of(std::vector<Row> rows, uint32_t limit) const {
+    // The rows that jobs go on to read.
+    static void touch_related(StateMachine& state, const ChunkRow& row) {
+        state.policy_of(row.owner);
+    }
+    static void touch_related(StateMachine& state, ChunkId stripe) { state.any_chunk(stripe); }
+
+    template <typename Row, typename Select>
+    ScanPage<Row> read(StateMachine& state,
+                       uint32_t limit,
+                       const Loaded& loaded,
+                       const Select& select) {
+        std::vector<Row> rows;
+        const auto read_rows = [&] { rows = select(position_); };
+        while (!is_loading() && !state.try_read(read_rows, {})) load(state, select, position_);
+        if (is_loading()) {
+            if (loaded) load_->waiter = loaded;
+            return {{}, {}, false, true};
+        }
         const ChunkId last_id = rows.empty() ? ChunkId{} : id_of(rows.back());
         const bool ends_pass = rows.size() < limit || last_id >= end_;
+        // Otherwise a cold scan would use only every second tick.
+        if (std::exchange(is_cold_, false) && !ends_pass) load(state, select, last_id);
         return {std::move(rows), last_id, ends_pass};
     }
 
+    template <typename Select>
+    void load(StateMachine& state, const Select& select, ChunkId after) {
+        const auto touch = [&state, select, after] {
+            for (const auto& row : select(after)) touch_related(state, row);
+        };
+        const auto running = std::make_shared<Load>();
+        load_ = running;
+        is_cold_ = !state.preload(touch, [running] {
+            running->has_ended = true;
+            if (running->waiter) running->waiter();
+        });
+        running->has_ended = !is_cold_;
+    }
+    bool is_loading() const { return load_ && !load_->has_ended; }
+
+    struct Load {
+        bool has_ended = false;
+        Loaded waiter;
+    };
     ChunkId start_;
     ChunkId end_{UINT64_MAX};
     ChunkId position_;
+    std::shared_ptr<Load> load_;
+    bool is_cold_ = false;  // the last page came from the disk
 };
 
 }  // namespace lumeofs::metad

@@ -50,8 +50,9 @@ std::vector<ChunkRow> Balancer::next_page(bool settled) {
     if (round.stage == Round::counting) {
         if (settled) count(round);
     } else if (round.stage == Round::moving) {
-        auto rows = round.scan.all(leader_.state, kWeighedAtOnce).rows;
-        if (!rows.empty() && !loads_.is_even()) return rows;
+        auto page = round.scan.all(leader_.state, kWeighedAtOnce);
+        if (page.is_loading) return {};
+        if (!page.rows.empty() && !loads_.is_even()) return std::move(page.rows);
         round.stage = Round::waiting;
     } else if (round.stage == Round::waiting && settled && round.moves > 0) {
         round_.reset();
@@ -69,7 +70,7 @@ void Balancer::count(Round& round) {
     // Chunks with relatives cost more rows.
     const uint32_t limit = weights_.empty() ? kCountedAtOnce : kWeighedAtOnce;
     const auto page = round.scan.all(leader_.state, limit);
-    if (!weights_.measure(page.rows)) return;
+    if (page.is_loading || !weights_.measure(page.rows)) return;
     for (const ChunkRow& row : page.rows) {
         const uint64_t bytes = weights_.stored_bytes(row);
         for (NodeId member : row.holders()) round.counted.add_copy(member, bytes);

@@ -263,9 +263,10 @@ void Housekeeper::replace_offline(std::vector<wire::ConfigChangeT>* changes) {
     const auto candidates = leader_.candidates();
     const auto share = std::max(1u, kRowsLookedAt / static_cast<uint32_t>(offline.size()));
     const size_t most = std::max<size_t>(1, kChunksPerBeat / offline.size());
+    const Task loaded = leader_.guarded([this] { repair(false); });
     for (NodeId id : offline) {
         ChunkScan& scan = offline_scans_[id];
-        const auto page = scan.of_node(leader_.state, id, share);
+        const auto page = scan.of_node(leader_.state, id, share, loaded);
         const size_t before = changes->size();
         scan.advance_or_restart(page);
         for (const ChunkRow& row : page.rows) {
@@ -303,7 +304,9 @@ void Housekeeper::drop_garbage(NodeId id) {
 
 void Housekeeper::take_out_step(NodeId id) {
     ChunkScan& scan = taking_out_[id];
-    const auto page = scan.of_node(leader_.state, id, kChunksPerStep);
+    const Task again = leader_.guarded([this, id] { take_out_step(id); });
+    const auto page = scan.of_node(leader_.state, id, kChunksPerStep, again);
+    if (page.is_loading) return;
     std::vector<wire::ConfigChangeT> changes;
     for (const ChunkRow& row : page.rows) {
         wire::ConfigChangeT change = change_of(row);
@@ -331,7 +334,7 @@ void Housekeeper::take_out_step(NodeId id) {
     }
     if (!page.ends_pass) {
         scan.advance(page);
-        return leader_.loop.post(leader_.guarded([this, id] { take_out_step(id); }));
+        return leader_.loop.post(again);
     }
     taking_out_.erase(id);
     if (LiveNode* node = leader_.nodes.find(id)) node->taken_out = true;
@@ -352,8 +355,11 @@ void Housekeeper::repair(bool beat) {
     repair_awaited(&changes);
     // A policy may want more than the cluster does by default.
     const uint32_t wanted = leader_.state.totals().under_replicated > 0 ? kMaxReplicas : 0;
+    const Task loaded = leader_.guarded([this] { repair(false); });
     for (uint32_t members = 1; members < wanted && changes.size() < kChunksPerBeat; ++members) {
-        const auto first = ChunkScan().under_replicated(leader_.state, members, kChunksPerBeat);
+        const auto first =
+            first_pages_[members].under_replicated(leader_.state, members, kChunksPerBeat, loaded);
+        if (first.is_loading) break;  // chunks with more replicas must not take their place
         repair_page(first.rows, &changes);
         if (first.ends_pass) continue;
         // Those may all have to wait for something; the others get their turn.

@@ -72,6 +72,7 @@ private:
     std::map<ChunkId, Search> searches_;  // of lost ones
     ChunkId lost_cursor_;
     std::map<uint32_t, ChunkScan> repair_scans_;  // by the number of members
+    std::map<uint32_t, ChunkScan> first_pages_;   // likewise, but they never advance
     std::map<NodeId, ChunkScan> offline_scans_;
     std::map<NodeId, ChunkScan> taking_out_;  // a step is under way
 };

@@ -43,6 +43,7 @@ std::string Mover::hindrance(NodeId node) const {
 
 void Mover::finish_moves(Changes* changes) {
     const auto page = overfull_scan_.overfull(leader_.state, kMovesPerPage);
+    if (page.is_loading) return;
     if (page.rows.empty() && !overfull_scan_.is_mid_pass()) relieved_.clear();
     overfull_scan_.advance_or_restart(page);
     for (const ChunkRow& row : page.rows) finish_move(row, changes);

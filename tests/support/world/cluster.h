@@ -34,6 +34,8 @@ struct Shape {
     bool alike = false;  // all clocks agree, and work takes no time
     bool keys = false;   // each client has one of its own, for everything
     size_t volumes = 0;  // besides `default`: v1, v2 … The clients mount all in turn
+    // Metads have almost no cache, lose pages from the page cache all the time, and read slowly.
+    bool cold_metadata = false;
 };
 
 enum class Kind : uint8_t { metad, chunkd, client };
@@ -61,9 +63,10 @@ struct Process {
     auth::Tokens key_file;                                 // it survives everything
     std::function<void(chunkd::ChunkdConfig&)> configure;  // at each start; may be empty
     ClockSkew skew;
-    Nanos step_cost = 0;      // of SimSqliteVfs::kSteps instructions
-    Nanos sync_cost = 0;      // of one sync of its disk
-    SimLoop* loop = nullptr;  // null: not running
+    Nanos step_cost = 0;                      // of SimSqliteVfs::kSteps instructions
+    Nanos sync_cost = 0;                      // of one sync of its disk
+    Nanos cold_read_cost = 2 * kMillisecond;  // see SimDisk::evict
+    SimLoop* loop = nullptr;                  // null: not running
     std::unique_ptr<Transport> transport;
     std::unique_ptr<SimSideWork> side;
     std::unique_ptr<metad::MetadServer> metad;

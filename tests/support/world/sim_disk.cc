@@ -31,8 +31,26 @@ public:
             return Status(Errc::io, path_ + ": bad sector");
         }
         if (disk_.working_) disk_.working_->transfer(inode_.get(), offset, count);
+        if (cache(offset, count) && disk_.delay_) disk_.delay_(DiskOp::cold_read);
         inode_->pages.read(offset, into.first(count));
         return count;
+    }
+
+    Result<size_t> read_cached(uint64_t offset, MutableView into) override {
+        const auto cold = inode_->evicted.lower_bound(offset / SimDisk::kPage);
+        if (cold == inode_->evicted.end()) return read_at(offset, into);
+        const uint64_t end = *cold * SimDisk::kPage;
+        if (end <= offset) return Status(Errc::again);
+        return read_at(offset, into.first(std::min<uint64_t>(into.size(), end - offset)));
+    }
+
+    // True if a page of the range had been evicted.
+    bool cache(uint64_t offset, uint64_t length) {
+        std::set<uint64_t>& evicted = inode_->evicted;
+        const size_t before = evicted.size();
+        evicted.erase(evicted.lower_bound(offset / SimDisk::kPage),
+                      evicted.lower_bound((offset + length + SimDisk::kPage - 1) / SimDisk::kPage));
+        return evicted.size() < before;
     }
 
     Status write_at(uint64_t offset, View bytes) override {
@@ -60,6 +78,7 @@ public:
             return page >= offset / SimDisk::kPage && page * SimDisk::kPage < offset + total;
         });
         fill_holes(offset, total);
+        cache(offset, total);
         for (View part : parts) {
             inode_->pages.write(offset, part);
             offset += part.size();
@@ -448,6 +467,15 @@ Result<std::unique_ptr<FileLock>> SimDisk::lock(const std::string& path) {
     LFS_TRY(check(DiskOp::read, path, false));
     if (!locks_.insert(path).second) return Status(Errc::busy, path + " is locked");
     return std::unique_ptr<FileLock>(new SimLock(*this, path));
+}
+
+void SimDisk::evict(std::string_view part, Prng& random, uint64_t one_in) {
+    for (const auto& [path, inode] : names_) {
+        if (path.find(part) == std::string::npos) continue;
+        for (uint64_t page = 0; page < inode->page_count(); ++page) {
+            if (random.below(one_in) == 0) inode->evicted.insert(page);
+        }
+    }
 }
 
 std::unique_ptr<IoWorkers> SimDisk::make_workers(Loop& loop, const std::string& dir) {

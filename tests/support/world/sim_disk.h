@@ -34,7 +34,8 @@ enum class DiskOp : uint8_t {
     rename,
     remove,
     sync_dir,
-    space
+    space,
+    cold_read
 };
 
 // Makes matching calls fail. `path` matches if it is part of the file's path; "" matches all.
@@ -74,6 +75,9 @@ public:
     DiskModel* working_model() const { return working_; }  // null: the call blocks the loop
     // Called before every call: a slow disk takes its time there.
     void set_delay_hook(std::function<void(DiskOp)> hook) { delay_ = std::move(hook); }
+    // Drops each page of the files with `part` in their path from the page cache, with a chance of
+    // one in `one_in`. A read of such a page calls the delay hook with DiskOp::cold_read.
+    void evict(std::string_view part, Prng& random, uint64_t one_in = 1);
     // Rot: flips one bit of what is stored; false if the file has no such byte.
     bool flip_bit(const std::string& path, uint64_t offset, int bit);
     // A bad sector: no read gets past it until something is written there.
@@ -123,6 +127,7 @@ private:
         uint64_t durable_size = 0;
         std::set<uint64_t> unreadable = {};  // pages with a bad sector
         std::set<uint64_t> holes = {};       // punched pages; a power cut does not undo a punch
+        std::set<uint64_t> evicted = {};
         uint64_t page_count() const { return (size + kPage - 1) / kPage; }
     };
     using InodeRef = std::shared_ptr<Inode>;

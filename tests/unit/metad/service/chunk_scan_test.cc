@@ -47,7 +47,7 @@ TEST_CASE_FIXTURE(FourScannedChunks, "a chunk scan resumes within a page and sta
 }
 
 TEST_CASE_FIXTURE(FourScannedChunks, "a chunk scan of a range ends on a full page") {
-    const ChunkScan scan(ids[0], ids[2]);
+    ChunkScan scan(ids[0], ids[2]);
     CHECK_FALSE(scan.all(*fs.sm, 1).ends_pass);
     const auto page = scan.all(*fs.sm, 2);
     CHECK(page.rows.at(0).id == ids[1]);
