@@ -38,12 +38,18 @@ void IncompleteFiles::tick() {
     scanned_losses_ = losses;
     scanned_activity_ = activity;
     pass_ = is_urgent ? Pass::fast : Pass::slow;
+    this_pass_.restart();
     next_page_.start(kFastScanPause, [this] { scan_page(InodeId{INT64_MAX}); });
 }
 
 void IncompleteFiles::scan_page(InodeId below) {
-    for (const InodeId ino :
-         leader_.state.flagged_inodes(InodeFlags::kDataPending, &below, kInodesPerPage)) {
+    std::vector<InodeId> flagged;
+    const auto read = [&] {
+        flagged = leader_.state.flagged_inodes(InodeFlags::kDataPending, &below, kInodesPerPage);
+    };
+    if (!leader_.state.try_read(read, this_pass_.guard([this, below] { scan_page(below); })))
+        return;
+    for (const InodeId ino : flagged) {
         if (found_.size() < kIncompleteKept && is_incomplete(ino)) found_.insert(ino);
     }
     if (!below) {

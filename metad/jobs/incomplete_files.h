@@ -38,6 +38,7 @@ private:
     Leader& leader_;
     const SessionService& sessions_;
     Timer next_page_;
+    Lifetime this_pass_;
     Pass pass_ = Pass::none;
     // When the last pass began: the last fence and whether unknown sessions could still attach,
     std::optional<std::pair<uint64_t, bool>> scanned_losses_;

@@ -187,6 +187,7 @@ bool ChunkSearch::can_decide(const ChunkRow& row) const {
 
 void ChunkSearch::scan() {
     const auto page = scan_.all(leader_.state, kSearchRowsPerTask);
+    if (page.is_loading) return later(&ChunkSearch::scan);
     scan_.advance(page);
     for (const ChunkRow& row : page.rows) {
         if (row.id < first_new_ && is_missing(row)) missing_.insert(row.id);

@@ -202,7 +202,12 @@ void Review::load_files() {
 }
 
 void Review::find_files() {
-    for (const FileVersion& file : leader_.state.files_with(newer_, &walk_, kPiecesPerTask)) {
+    PieceWalk walk = walk_;
+    std::vector<FileVersion> page;
+    const auto read = [&] { page = leader_.state.files_with(newer_, &walk, kPiecesPerTask); };
+    if (!leader_.state.try_read(read, leader_.guarded([this] { find_files(); }))) return;
+    walk_ = walk;
+    for (const FileVersion& file : page) {
         if (!found_.insert(file).second) continue;
         files_.push_back(file);
         unsaved_.insert(file);

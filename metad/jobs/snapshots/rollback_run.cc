@@ -69,6 +69,16 @@ void RollbackRun::advance() {
     }
     if (pass_ == Pass::prune && planted_bug("metad.rollback_never_prunes")) pass_ = Pass::restore;
     if (Frame& frame = stack_.back(); frame.entries.empty() && !frame.at_end) {
+        const auto touch = [&] {
+            Frame copy = frame;
+            ignore(read_page(copy), "it is read again");
+            for (const Listed& entry : copy.entries) {
+                plan_.live.child(frame.live, entry.name);
+                plan_.target.child(frame.past, entry.name);
+            }
+        };
+        const Task again = leader_.guarded(guarded_by(weak_from_this(), [this] { start(); }));
+        if (!leader_.state.try_read(touch, again)) return;
         if (const Status read = read_page(frame); !read.is_ok()) return end(read);
     }
     if (stack_.back().entries.empty()) {
