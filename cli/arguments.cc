@@ -26,7 +26,7 @@ void add_word(CLI::App& parser, std::string spelled, Json& given) {
     for (char& c : key) c = c == '-' ? '_' : static_cast<char>(std::tolower(c));
     if (!operand && name == spelled) {
         parser.add_flag_callback(
-            key == "recursive" ? "-r," + name : name,
+            key == "recursive" ? "-r,-R," + name : name,
             [key, &given] { given.set(key, true); },
             word->help);
         return;

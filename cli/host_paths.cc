@@ -49,7 +49,7 @@ bool defaults_to_working_directory(const Arguments& typed) {
 // Without a path, these list a whole volume.
 bool lists_volume(const Arguments& typed) {
     const auto is_omitted = [&typed](const char* key) { return typed.given[key].is_null(); };
-    const auto runs = {list_trash, list_quotas, list_snapshots};
+    const auto runs = {list_trash, list_quotas, list_snapshots, list_jobs, cancel_job};
     return std::ranges::count(runs, typed.command->run) != 0 &&
            std::ranges::all_of(std::array{"remote", "metads", "dir"}, is_omitted);
 }
@@ -73,7 +73,8 @@ std::vector<std::string> path_arguments(const Arguments& typed) {
 
 // The paths of these commands start at the export of their key; those of the admin API do not.
 bool opens_session(const Arguments& typed) {
-    const auto runs = {upload, download, list_directory, print_file, clone_file, remove_file};
+    const auto runs = {
+        upload, download, list_directory, print_file, clone_file, remove_file, change_owner};
     return std::ranges::count(runs, typed.command->run) != 0 ||
            (typed.command->name == "verify" && !typed.given["remote"].is_null());
 }
@@ -215,8 +216,11 @@ Result<std::string> as_host_path(const std::vector<HostMount>& table,
         path = directory / path;
     }
     if (!path.has_filename()) path = path.parent_path();
-    const bool means_link = (typed.command->run == remove_file || names_trash_entries(typed)) &&
+    const bool means_link = (typed.command->run == remove_file ||
+                             typed.command->run == change_owner || names_trash_entries(typed)) &&
                             path.filename() != "." && path.filename() != "..";
+    if (!means_link && typed.command->run == remove_file && typed.given["recursive"].flag())
+        return refuse_path(". and .. cannot be removed");
     const HostPath real =
         std::filesystem::weakly_canonical(means_link ? path.parent_path() : path, error);
     if (error) return refuse_path(path.string() + ": " + error.message());
@@ -270,6 +274,9 @@ Result<Arguments> resolve_host_paths(const Arguments& typed) {
         if (path.empty()) continue;
         const HostMount* mount = lumeofs_mount_at(table, path);
         if (mount == nullptr) return refuse_path(path + " is not in a LumeoFS mount");
+        if (path == mount->point && typed.command->run == remove_file &&
+            typed.given["recursive"].flag())
+            return refuse_path(path + " is a mount point, and cannot be removed");
         if (chosen == nullptr) {
             LFS_ASSIGN(out, directed_to(*mount, typed));
             chosen = mount;

@@ -11,6 +11,8 @@
 #include <set>
 
 #include "cli/format.h"
+#include "cli/job_progress.h"
+#include "cli/owners.h"
 #include "cli/process.h"
 #include "cli/tree_copy.h"
 #include "client/remote/remote_fs.h"
@@ -25,6 +27,7 @@ namespace files = std::filesystem;
 
 std::string words_of(const Status& error) {
     const std::string meaning = errc_text(error.code()), text(error.text());
+    if (error.code() == Errc::canceled && !text.empty()) return std::string(error.text());
     if (text.empty() || text.ends_with(meaning) || error.code() >= Errc::not_leader)
         return error.to_string();
     return meaning + ": " + text;
@@ -323,6 +326,39 @@ std::string removal_obstacle(Call& call, RemoteFs& fs, const std::string& path, 
                                          : "";
 }
 
+Result<int> run_job(Call& call, RemoteFs& fs, const std::string& path, const Result<uint64_t>& id) {
+    if (id.code() == Errc::nosys) {
+        return call.complain(
+            api_error(409,
+                      "conflict",
+                      "--recursive needs cluster format 3; until then, use a mount",
+                      "lumeofs upgrade status"));
+    }
+    if (!id) return id.status().with_context(path);
+    LFS_ASSIGN(const Json job, await_job(fs, *id));
+    print_skipped(job);
+    const std::string state = job["state"].text();
+    if (state != "done" && state != "incomplete") return job_failure(job);
+    return call.tell(
+        {200, job}, [](const Json&) { return std::string(); }, state == "done");
+}
+
+// By a leader job if possible.
+Result<RemoteFs::Cloned> clone_directory(RemoteFs& fs,
+                                         const client::Attr& source,
+                                         const std::string& from,
+                                         const std::string& to) {
+    const Result<uint64_t> id = start_job([&] { return fs.start_clone(from, to); });
+    if (id.code() == Errc::nosys || id.code() == Errc::opnotsupp) return fs.clone_tree(source, to);
+    if (!id) return id.status().with_context(to);
+    LFS_ASSIGN(const Json job, await_job(fs, *id));
+    print_skipped(job);
+    if (job["state"].text() == "declined") return fs.clone_tree(source, to);
+    if (job["state"].text() != "done") return job_failure(job);
+    return RemoteFs::Cloned{
+        job["bytes"].number(), job["shared_bytes"].number(), {}, job["incomplete_files"].number()};
+}
+
 }  // namespace
 
 Status open_session(Call& call, RemoteFs& fs) {
@@ -422,8 +458,9 @@ int clone_file(Call& call) {
         if (const auto there = fs.find(target); there && is_directory(*there))
             target = below(target, name_of_copy(call));
         if (fs.find(target)) return Status(Errc::exist, target + " already exists");
-        LFS_ASSIGN(const RemoteFs::Cloned done,
-                   is_tree ? fs.clone_tree(source, target) : fs.clone(remote, target));
+        LFS_ASSIGN(
+            const RemoteFs::Cloned done,
+            is_tree ? clone_directory(fs, source, remote, target) : fs.clone(remote, target));
         if (!done.snapshot_refusal.is_ok()) {
             std::fprintf(stderr,
                          "lumeofs: warning: %s changed while it was cloned, so the clone may be "
@@ -449,8 +486,33 @@ int clone_file(Call& call) {
     });
 }
 
+int change_owner(Call& call) {
+    const Result<Ownership> owner = parse_ownership(call["owner"].text());
+    if (!owner) return call.complain(api_error(owner.status()));
+    client::SetAttrs attrs;
+    attrs.uid = owner->uid;
+    attrs.gid = owner->gid;
+    return with_remote(call, [&](RemoteFs& fs, const std::string& remote) -> Result<int> {
+        if (remote.empty()) return Status(Errc::noent, "the path is empty");
+        LFS_ASSIGN(const client::Attr top, fs.find_link(remote));
+        if (call["recursive"].flag() && is_directory(top))
+            return run_job(
+                call, fs, remote, start_job([&] { return fs.start_chown(remote, attrs); }));
+        attrs.kill_suid = true;
+        LFS_TRY(fs.set_attributes(top.ino, attrs).status().with_context(remote));
+        LFS_TRY(fs.sync());
+        return call.tell({200, Json{{"path", remote}}}, [](const Json&) { return std::string(); });
+    });
+}
+
 int remove_file(Call& call) {
     return with_remote(call, [&call](RemoteFs& fs, const std::string& remote) -> Result<int> {
+        if (call["recursive"].flag()) {
+            const Result<client::Attr> top = fs.find_link(remote);
+            if (top && is_directory(*top))
+                return run_job(
+                    call, fs, remote, start_job([&] { return fs.start_removal(remote); }));
+        }
         const Status removed = fs.remove(remote);
         if (const std::string why = removal_obstacle(call, fs, remote, removed.code());
             !why.empty())

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// `lumeofs upload | download | verify | ls | cat | rm | clone`: files and whole directories between
-// the local machine and the cluster through the client library, without a mount. Uploads are synced
-// before they count. verify compares XXH3 sums of both sides.
+// `lumeofs upload | download | verify | ls | cat | rm | chown | clone`: files and whole directories
+// between the local machine and the cluster through the client library, without a mount. Uploads
+// are synced before they count. verify compares XXH3 sums of both sides.
 // Exit status: 0; 1 an error or a difference; 2 no metad could be asked.
 // Blocking; single-thread: main.
 #pragma once
@@ -20,6 +20,7 @@ int compare(Call& call);  // `verify LOCAL REMOTE`
 int list_directory(Call& call);
 int print_file(Call& call);
 int clone_file(Call& call);
+int change_owner(Call& call);
 int remove_file(Call& call);
 
 }  // namespace lumeofs::cli

@@ -41,6 +41,8 @@ Run show_sums, show_policy, set_policy, remove_policy, list_snapshots, create_sn
     delete_snapshot, rename_snapshot, list_trash, keep_trash, restore_trash, purge_trash;
 // quotas.cc: limits and usage
 Run list_quotas, set_quota, remove_quota, report_usage;
+// jobs.cc: tree jobs
+Run list_jobs, cancel_job;
 // snapshots.cc: schedules and rollback
 Run schedule_snapshots, roll_back_snapshot;
 // backups.cc: copies of the metadata

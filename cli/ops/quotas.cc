@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "cli/ops/ops.h"
+#include "cli/owners.h"
 #include "cli/process.h"
 
 namespace lumeofs::cli {
@@ -38,18 +39,6 @@ std::vector<Json> with_owner_names(const Json& items) {
     std::vector<Json> named = items.items();
     std::ranges::transform(named, named.begin(), with_owner_name);
     return named;
-}
-
-// As for chown(1), a name takes precedence over a number.
-Result<uint64_t> owner_id_of(const std::string& text, bool is_user) {
-    if (const passwd* user = is_user ? getpwnam(text.c_str()) : nullptr)
-        return uint64_t{user->pw_uid};
-    if (const group* members = is_user ? nullptr : getgrnam(text.c_str()))
-        return uint64_t{members->gr_gid};
-    if (const auto number = parse_number(text)) return *number;
-    return Status(
-        Errc::inval,
-        format("this host has no {} '{}'; give its numeric ID", is_user ? "user" : "group", text));
 }
 
 bool names_an_owner(const Call& call) {

@@ -37,6 +37,9 @@ struct RemoteFs::Inside {
         return await<uint64_t>(loop, [this](auto done) { done(vfs->status().bytes_shared); });
     }
 
+    template <typename Op>
+    Result<uint64_t> order_job(Op op);  // leader_jobs.cc
+
     struct CloneSnapshot {
         InodeId list;      // the snapshot directory; none if `top` was in a snapshot already
         std::string name;  // .clone-NUMBER

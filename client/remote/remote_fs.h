@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "client/base/types.h"
+#include "common/admin/json.h"
 #include "common/auth/token.h"
 #include "common/base/result.h"
 
@@ -60,9 +61,18 @@ public:
     };
     Result<Cloned> clone(const std::string& source, const std::string& path);
     // The same of a directory and all below it, as of one moment; for root only (tree_clone.cc).
+    // It serves the cases that start_clone() declines.
     Result<Cloned> clone_tree(const Attr& from, const std::string& path);
     Status close_written(HandleId handle);  // the data is on stable storage
     void close(HandleId handle);
+
+    // Tree jobs, which the leader runs (leader_jobs.cc). The result is the job's number.
+    // Errc::nosys: the cluster's format has none. Errc::opnotsupp: use clone_tree().
+    Result<uint64_t> start_removal(const std::string& directory);
+    Result<uint64_t> start_chown(const std::string& directory, const SetAttrs& owner);
+    Result<uint64_t> start_clone(const std::string& directory, const std::string& path);
+    Result<Json> own_jobs(uint64_t id = 0);  // a list of that one, or of all
+    Status cancel_job(uint64_t id);
 
     uint32_t volume_group();
     Result<std::string> path_of(InodeId directory);

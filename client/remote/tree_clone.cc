@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The clone of a tree: a snapshot is copied into a hidden directory, which is renamed at last.
+// The clone of a tree where no leader job can make it, such as between storage policies.
+// A snapshot is copied into a hidden directory, which is renamed at last.
 // Both are called .clone-NUMBER meanwhile, and stay if the program is killed.
 #include <sys/stat.h>
 

@@ -68,6 +68,7 @@ bool ApiRequest::is_about_one_volume() const {
         if (path == whole) return true;
     }
     for (const char* start : {"/sessions",
+                              "/jobs",
                               "/chunks",
                               "/owner-quotas",
                               "/snapshots",

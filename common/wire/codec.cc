@@ -124,6 +124,7 @@ LFS_MESSAGE(Credential);
 LFS_MESSAGE(KeysGiven);
 LFS_MESSAGE(MapChange);
 LFS_MESSAGE(StoredExports);
+LFS_MESSAGE(TreeJob);
 LFS_MESSAGE(OpenLane);
 LFS_MESSAGE(LaneFrames);
 LFS_MESSAGE(NodeRequest);

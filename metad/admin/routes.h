@@ -47,6 +47,8 @@ AskLeader list_snapshot_schedules, set_snapshot_schedule, end_snapshot_schedule,
 AskLeader find_largest, compare_snapshots;
 // activity.cc: the sources of load; user_requests.cc: users without a key
 AskLeader list_activity, answer_user;
+// job_routes.cc: rm -r, chown -R and clone -r
+AskLeader list_jobs, cancel_job;
 // mutes.cc: known problems
 AskLeader mute;
 // trash.cc: removed files
@@ -198,6 +200,8 @@ inline constexpr Route kRoutes[] = {
     {"GET /snapshots/rollback", Right::view, show_or_cancel_rollback},
     {"POST /snapshots/rollback path name", Right::admin, start_rollback},
     {"DELETE /snapshots/rollback", Right::admin, show_or_cancel_rollback},
+    {"GET /jobs", Right::view, list_jobs},
+    {"DELETE /jobs/*", Right::admin, cancel_job},
     {"GET /trash path limit after", Right::view, list_trash},
     {"DELETE /trash path after", Right::admin, purge_trash},
     {"POST /trash/restore path to since after prepare", Right::admin, restore_trash},

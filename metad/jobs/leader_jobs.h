@@ -11,6 +11,7 @@
 #include "metad/jobs/snapshots/rollbacks.h"
 #include "metad/jobs/snapshots/snapshot_schedules.h"
 #include "metad/jobs/stop_drain.h"
+#include "metad/jobs/trees/tree_jobs.h"
 #include "metad/jobs/volumes/volume_desk.h"
 #include "metad/jobs/writer_watch.h"
 
@@ -35,6 +36,7 @@ public:
     WriterWatch writers{context_};
     StopDrain stop_drain{context_};
     IncompleteFiles incomplete{context_};
+    TreeJobs trees{context_};
 };
 
 }  // namespace lumeofs::metad

@@ -64,6 +64,7 @@ constexpr std::pair<std::string_view, std::string_view> kOrderPhrases[] = {
     {"DELETE /snapshots/schedules", "end the snapshot schedule{ of path}"},
     {"POST /snapshots/rollback", "roll back{ path}{ to the snapshot name}"},
     {"DELETE /snapshots/rollback", "cancel the rollback"},
+    {"DELETE /jobs/*", "cancel job {*}"},
     {"DELETE /trash", "purge the trash{ of path}"},
     {"POST /trash/restore", "restore{ path} from the trash{ to to}"},
     {"PUT /trash/time", "set the trash retention{ of path}{ to keep}"},

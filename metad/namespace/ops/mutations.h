@@ -26,6 +26,7 @@ inline bool has_no_list(const wire::MutationOpUnion&) { return false; }
 extern const MutationRules kMake, kLink, kUnlink, kRename, kSetAttr, kSetXattr, kRemoveXattr,
     kWriteInline, kAllocate, kCommitWrite, kPunchChunks, kTouch, kClone, kMakeSnapshot,
     kRemoveSnapshot, kRenameSnapshot, kRestore, kPurge, kSetWriteFence, kMirrorStep;
+extern const MutationRules kStartTreeJob, kCancelTreeJob, kTreeBatch;
 
 // Errc::rofs: the write fence is set, and this mutation does not pass it.
 Errc check_write_fence(Tables& t, const wire::MutationT& mutation);
@@ -53,6 +54,9 @@ inline const MutationRules* mutation_rules(const wire::MutationOpUnion& op) {
         case wire::MutationOp::Purge: return &kPurge;
         case wire::MutationOp::SetWriteFence: return &kSetWriteFence;
         case wire::MutationOp::MirrorStep: return &kMirrorStep;
+        case wire::MutationOp::StartTreeJob: return &kStartTreeJob;
+        case wire::MutationOp::CancelTreeJob: return &kCancelTreeJob;
+        case wire::MutationOp::TreeBatch: return &kTreeBatch;
         case wire::MutationOp::NONE: break;
     }
     return nullptr;

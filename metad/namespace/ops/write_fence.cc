@@ -19,7 +19,8 @@ Errc check_write_fence(Tables& t, const wire::MutationT& mutation) {
     if (mutation.batch || mutation.op.AsMirrorStep() ||
         !t.directives.has(wire::DirectiveKind::write_fence, {}))
         return Errc::ok;
-    if (is_rollback_step(t, mutation)) return Errc::rofs;
+    const auto* batch = mutation.op.AsTreeBatch();
+    if (is_rollback_step(t, mutation) || (batch && !batch->steps.empty())) return Errc::rofs;
     const wire::MirrorStateT mirror = load_mirror(t);
     const bool passes =
         mutation.session == 0 ? !mutation.op.AsRestore() : mutation.session == mirror.holder;

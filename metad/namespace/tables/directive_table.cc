@@ -5,6 +5,8 @@ namespace lumeofs::metad {
 
 DirectiveTable::DirectiveTable(Db& db)
     : all_(db, "SELECT * FROM directive ORDER BY kind, node, word"),
+      words_(db,
+             "SELECT word FROM directive WHERE kind=?1 AND node BETWEEN ?2 AND ?3 ORDER BY node"),
       has_(db, "SELECT 1 FROM directive WHERE kind=?1 AND node=?2"),
       amount_(db, "SELECT amount FROM directive WHERE kind=?1"),
       replace_(db,
@@ -23,6 +25,16 @@ std::vector<DirectiveRow> DirectiveTable::all() {
                          cursor.i64(4),
                          cursor.u64(5)});
     }
+    return found;
+}
+
+std::vector<std::string> DirectiveTable::words(wire::DirectiveKind kind,
+                                               NodeId first,
+                                               NodeId last) {
+    std::vector<std::string> found;
+    for (Statement::Cursor row = words_.start(static_cast<uint32_t>(kind), first, last);
+         row.next();)
+        found.push_back(row.text(0));
     return found;
 }
 

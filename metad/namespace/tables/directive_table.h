@@ -20,6 +20,7 @@ public:
         " until INTEGER, amount INTEGER, PRIMARY KEY(kind, node, word)) WITHOUT ROWID";
     explicit DirectiveTable(Db& db);
     std::vector<DirectiveRow> all();
+    std::vector<std::string> words(wire::DirectiveKind kind, NodeId first, NodeId last);
     bool has(wire::DirectiveKind kind, NodeId node);
     uint64_t amount(wire::DirectiveKind kind);  // of its only row, or 0
     ClusterFormat format() { return {amount(wire::DirectiveKind::format)}; }
@@ -32,6 +33,7 @@ public:
 
 private:
     Statement all_;
+    Statement words_;
     Statement has_;
     Statement amount_;
     Statement replace_;

@@ -23,6 +23,13 @@ bool moves(const wire::MutationT& mutation) {
                                &wire::Footprint::Name::moved);
 }
 
+bool may_remove_directory(const wire::MutationOpUnion& op) {
+    if (const auto* unlink = op.AsUnlink()) return unlink->directory;
+    const auto* batch = op.AsTreeBatch();
+    return batch && !batch->steps.empty() &&
+           batch->steps.front()->action == wire::TreeAction::remove;
+}
+
 }  // namespace
 
 void DirectoryNews::shown(LiveSession& session, InodeId directory) {
@@ -39,8 +46,7 @@ bool DirectoryNews::concerns_others(const Leader& leader, SessionId session, Ino
 
 // By the time of the commit more sessions may have been shown it, so their bits do not count here.
 std::vector<InodeId> DirectoryNews::concerned(const wire::MutationT& mutation) {
-    const auto* unlink = mutation.op.AsUnlink();
-    if (!(unlink ? unlink->directory : moves(mutation))) return {};
+    if (!may_remove_directory(mutation.op) && !moves(mutation)) return {};
     const bool others = std::ranges::any_of(leader_.sessions, [&](const auto& entry) {
         return entry.second.news.wanted && entry.first.value != mutation.session;
     });
@@ -63,9 +69,13 @@ bool DirectoryNews::tell(const wire::MutationT& mutation,
     wire::RecallT news;
     news.number = ++last_number_;
     news.kind = moves(mutation) ? wire::RecallKind::moved : wire::RecallKind::removed;
+    std::vector<InodeId> changed = directories;
+    // Some steps of a batch may have failed.
+    if (mutation.op.AsTreeBatch() && news.kind == wire::RecallKind::removed)
+        std::erase_if(changed, [this](InodeId ino) { return bool(leader_.state.place_of(ino)); });
     for (auto& [id, session] : leader_.sessions) {
         news.directories.clear();
-        for (InodeId directory : directories) {
+        for (InodeId directory : changed) {
             if (was_shown(session, directory)) news.directories.push_back(directory.value);
         }
         if (id == wait.author || !session.peer || news.directories.empty()) continue;

@@ -22,8 +22,7 @@ Status behind_fence() { return Status(Errc::rofs, "the volume is read-only: sync
 void map_acl(std::string_view name,
              Bytes* value,
              const std::function<uint32_t(uint32_t, bool)>& to) {
-    const bool is_acl = name == kAclName || name == kDefaultAclName;
-    std::optional<Acl> acl = is_acl ? Acl::parse(*value) : std::nullopt;
+    std::optional<Acl> acl = is_acl_name(name) ? Acl::parse(*value) : std::nullopt;
     if (!acl) return;
     acl->map_ids(to);
     *value = acl->bytes();
@@ -124,7 +123,7 @@ bool ExportGuard::may_declare(InodeId ino, bool writes) {
 }
 
 Status ExportGuard::check(const wire::QueryT& query) {
-    if (!export_ || query.op.AsGetNodes()) return {};
+    if (!export_ || query.op.AsGetNodes() || query.op.AsGetTreeJobs()) return {};
     const InodeId subject = wire::subject_of(query.op);
     if (const auto* room = query.op.AsStatFs())
         return room->ino == 0 ? Status() : check_inside(InodeId{room->ino});
@@ -138,7 +137,7 @@ Status ExportGuard::check(const wire::QueryT& query) {
 }
 
 Status ExportGuard::check(const wire::MutationOpUnion& op) {
-    if (session_ && op.AsSetWriteFence()) return Status(Errc::perm);
+    if (session_ && (op.AsSetWriteFence() || op.AsTreeBatch())) return Status(Errc::perm);
     if (!op.AsMirrorStep() && is_fenced()) return behind_fence();
     if (!export_) return {};
     if (export_->read_only) return read_only();
@@ -146,6 +145,10 @@ Status ExportGuard::check(const wire::MutationOpUnion& op) {
     if (const auto* clone = op.AsClone()) {
         LFS_TRY(check_inside(InodeId{clone->from}, clone->snapshot));
         LFS_TRY(check_data(InodeId{clone->to}, true));
+    }
+    if (const auto* job = op.AsStartTreeJob()) {
+        LFS_TRY(check_inside(InodeId{job->top}, job->snapshot));
+        if (job->parent != 0) LFS_TRY(check_inside(InodeId{job->parent}));
     }
     if (const auto* touch = op.AsTouch()) {
         for (const wire::Touched& one : touch->inodes) {
@@ -179,11 +182,26 @@ void ExportGuard::take_in(std::unique_ptr<wire::CallerT>& caller) const {
     for (uint32_t& group : caller->groups) group = wire::in_cluster(*ids_, group, true);
 }
 
+std::unique_ptr<wire::JobClientT> ExportGuard::job_client() const {
+    const LiveSession* live = leader_.sessions.find(session_);
+    if (!live || !live->peer) return nullptr;
+    auto client = std::make_unique<wire::JobClientT>();
+    client->credential = live->credential;
+    client->root = export_ ? export_->root : kRootInode.value;
+    client->address = live->peer->address();
+    const Hello& hello = live->peer->hello();
+    client->is_admin = hello.login.is_set() && hello.role == Role::admin;
+    return client;
+}
+
 void ExportGuard::take_in(wire::MutationOpUnion& op) const {
+    if (auto* job = op.AsStartTreeJob()) job->client = job_client();
+    if (auto* job = op.AsCancelTreeJob()) job->client = job_client();
     if (!hides_ids()) return;
     wire::SetAttrT* attrs = op.AsSetAttr();
     if (const auto* write = op.AsWriteInline()) attrs = write->attrs.get();
     if (const auto* commit = op.AsCommitWrite()) attrs = commit->attrs.get();
+    if (const auto* job = op.AsStartTreeJob()) attrs = job->owner.get();
     if (attrs) attrs->uid = shifted(*ids_, attrs->uid), attrs->gid = shifted(*ids_, attrs->gid);
     if (auto* set = op.AsSetXattr()) {
         map_acl(set->name, &set->value, [this](uint32_t id, bool is_group) {
@@ -202,7 +220,10 @@ void ExportGuard::take_in(wire::MutationT* mutation) const {
     }
 }
 
-void ExportGuard::take_in(wire::QueryT* query) const { take_in(query->caller); }
+void ExportGuard::take_in(wire::QueryT* query) const {
+    take_in(query->caller);
+    if (auto* jobs = query->op.AsGetTreeJobs()) jobs->client = job_client();
+}
 
 void ExportGuard::take_in_shown(wire::AttrT* shown) const {
     if (!ids_) return;
@@ -237,10 +258,36 @@ void ExportGuard::give_out_xattr(std::string_view name, Bytes* value) const {
     });
 }
 
+void ExportGuard::add_xattrs(wire::MetaReplyT* reply) const {
+    size_t room = kMaxBodyBytes / 8;
+    const auto add = [&](const std::unique_ptr<wire::AttrT>& attr) {
+        if (!attr || attr->mode == 0 || attr->view != wire::kLiveView || !attr->xattrs.empty())
+            return;
+        XattrSet set = leader_.state.xattrs(InodeId{attr->ino});
+        // Everybody may read ACLs. The other attributes need GetXattr's permission check (I27).
+        if (ids_) set = set.only_acls();
+        for (const std::string_view name : {kAclName, kDefaultAclName}) {
+            const std::optional<View> stored = hides_ids() ? set.find(name) : std::nullopt;
+            if (!stored) continue;
+            Bytes acl(stored->begin(), stored->end());
+            give_out_xattr(name, &acl);
+            set = set.with(name, View(acl));
+        }
+        if (set.encoded().size() > room) return;
+        room -= set.encoded().size();
+        attr->xattrs = set.encoded();
+    };
+    add(reply->attr);
+    for (const auto& attr : reply->changed) add(attr);
+    for (const auto& entry : reply->entries) add(entry->attr);
+}
+
 void dress(Leader& leader, SessionId id, wire::MetaReplyT* reply) {
     const LiveSession* session = leader.sessions.active(id);
     if (!session) return;
-    ExportGuard(leader, id).give_out(reply);
+    const ExportGuard guard(leader, id);
+    guard.add_xattrs(reply);
+    guard.give_out(reply);
     leader.passes.seal(*session, reply);
 }
 

@@ -39,11 +39,14 @@ public:
     // Other kernels believe it: it may show no owner and no mode that it could not commit.
     void take_in_shown(wire::AttrT* shown) const;
     void give_out(wire::MetaReplyT* reply) const;
+    // Fills Attr.xattrs. Requires: the reply's attributes were read in this task.
+    void add_xattrs(wire::MetaReplyT* reply) const;
     void give_out_xattr(std::string_view name, Bytes* value) const;
     bool hides_ids() const { return ids_ && ids_->hides(); }
 
 private:
     bool is_fenced() const;
+    std::unique_ptr<wire::JobClientT> job_client() const;
     void take_in(std::unique_ptr<wire::CallerT>& caller) const;
     void take_in(wire::MutationOpUnion& op) const;
     bool may(InodeId ino, uint64_t view, uint32_t wanted) const;
@@ -56,7 +59,8 @@ private:
     std::set<InodeId> made_;          // by the batch
 };
 
-// The last step of each reply with attributes or grants: the session's ids, and its capabilities.
+// The last step of each reply with attributes or grants: extended attributes, the session's ids,
+// and its capabilities.
 void dress(Leader& leader, SessionId session, wire::MetaReplyT* reply);
 
 }  // namespace lumeofs::metad

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "cli/job_progress.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+
+#include "cli/format.h"
+#include "cli/process.h"
+
+namespace lumeofs::cli {
+namespace {
+
+volatile std::sig_atomic_t job_interrupted = 0;
+
+// A second SIGINT ends the program.
+void note_job_interrupt(int) {
+    job_interrupted = 1;
+    std::signal(SIGINT, SIG_DFL);
+}
+
+Result<Json> poll_job(client::RemoteFs& fs, uint64_t id) {
+    const bool shows_progress = isatty(STDERR_FILENO) == 1;
+    for (const Nanos began = time_now();;) {
+        if (job_interrupted != 0) {
+            job_interrupted = 0;
+            LFS_TRY(fs.cancel_job(id));
+        }
+        LFS_ASSIGN(const Json job, own_job(fs, id));
+        if (shows_progress) fmt::print(stderr, "\r\033[K");
+        if (!job["ended_at"].is_null()) return job;
+        if (shows_progress) fmt::print(stderr, "{}", job_progress_text(job));
+        look_again_later(std::clamp((time_now() - began) / 20, 5 * kMillisecond, kSecond / 5));
+    }
+}
+
+}  // namespace
+
+Result<uint64_t> start_job(const std::function<Result<uint64_t>()>& start) {
+    for (bool is_first = true;; is_first = false) {
+        Result<uint64_t> id = start();
+        if (id.code() != Errc::again) return id;
+        if (is_first) fmt::print(stderr, "lumeofs: waiting: {}\n", printable(id.status().text()));
+        look_again_later(kSecond / 2);
+    }
+}
+
+Result<Json> await_job(client::RemoteFs& fs, uint64_t id) {
+    const auto before = std::signal(SIGINT, note_job_interrupt);
+    if (before == SIG_IGN) std::signal(SIGINT, SIG_IGN);
+    Result<Json> job = poll_job(fs, id);
+    std::signal(SIGINT, before);
+    return job;
+}
+
+void print_skipped(const Json& job) {
+    const std::vector<Json> named = job["skipped_paths"].items();
+    for (const Json& one : named) fmt::print(stderr, "lumeofs: {}\n", printable(one.text()));
+    if (const uint64_t skipped = job["skipped"].number(); skipped > named.size())
+        fmt::print(stderr, "lumeofs: {} more skipped\n", skipped - named.size());
+}
+
+Status job_failure(const Json& job) {
+    const std::string why = job["why"].is_null() ? "" : ": " + job["why"].text();
+    return Status(Errc::canceled, job_progress_text(job) + why);
+}
+
+std::string job_progress_text(const Json& job) {
+    return format("job {}: {}, {}{} done",
+                  job["id"].number(),
+                  job["state"].text(),
+                  job["done"].number(),
+                  job["total"].is_null() ? "" : " of about " + job["total"].text());
+}
+
+Result<Json> own_job(client::RemoteFs& fs, uint64_t id) {
+    LFS_ASSIGN(const Json jobs, fs.own_jobs(id));
+    if (!jobs.items().empty()) return jobs.items().front();
+    return Status(Errc::not_found, format("job {} is no longer listed; see the leader's log", id));
+}
+
+}  // namespace lumeofs::cli

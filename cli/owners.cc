@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "cli/owners.h"
+
+#include <grp.h>
+#include <pwd.h>
+
+#include "cli/format.h"
+
+namespace lumeofs::cli {
+
+Result<uint64_t> owner_id_of(const std::string& text, bool is_user) {
+    if (const passwd* user = is_user ? getpwnam(text.c_str()) : nullptr)
+        return uint64_t{user->pw_uid};
+    if (const group* members = is_user ? nullptr : getgrnam(text.c_str()))
+        return uint64_t{members->gr_gid};
+    if (const auto number = parse_number(text)) return *number;
+    return Status(
+        Errc::inval,
+        format("this host has no {} '{}'; give its numeric ID", is_user ? "user" : "group", text));
+}
+
+Result<Ownership> parse_ownership(const std::string& text) {
+    if (text.empty() || text.ends_with(':'))
+        return Status(Errc::inval, format("expected USER, USER:GROUP or :GROUP, not '{}'", text));
+    const auto id_of = [](const std::string& word, bool is_user) -> Result<uint32_t> {
+        LFS_ASSIGN(const uint64_t id, owner_id_of(word, is_user));
+        if (id < UINT32_MAX) return static_cast<uint32_t>(id);
+        return Status(Errc::inval, format("the ID {} is above {}", word, UINT32_MAX - 1));
+    };
+    Ownership owner;
+    const size_t colon = text.find(':');
+    if (colon != 0) {
+        LFS_ASSIGN(owner.uid, id_of(text.substr(0, colon), true));
+    }
+    if (colon != std::string::npos) {
+        LFS_ASSIGN(owner.gid, id_of(text.substr(colon + 1), false));
+    }
+    return owner;
+}
+
+}  // namespace lumeofs::cli

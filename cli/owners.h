@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+// Users and groups on the command line. Names are those of this host.
+// Blocking; single-thread: main.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "common/base/result.h"
+
+namespace lumeofs::cli {
+
+// As for chown(1), a name takes precedence over a number.
+Result<uint64_t> owner_id_of(const std::string& text, bool is_user);
+
+struct Ownership {
+    std::optional<uint32_t> uid, gid;
+};
+Result<Ownership> parse_ownership(const std::string& text);  // USER, USER:GROUP or :GROUP
+
+}  // namespace lumeofs::cli
