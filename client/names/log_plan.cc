@@ -3,8 +3,12 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
+
+#include "common/base/acl.h"
 #include "common/base/name_rules.h"
 #include "common/wire/footprint.h"
+#include "common/wire/id_map.h"
 
 namespace lumeofs::client {
 namespace {
@@ -12,8 +16,7 @@ namespace {
 using Plan = std::optional<LogPlan>;
 
 // With these the leader has rules of its own.
-constexpr uint32_t kSpecial =
-    InodeFlags::kProtected | InodeFlags::kDefaultAcl | InodeFlags::kCapability;
+constexpr uint32_t kSpecial = InodeFlags::kProtected | InodeFlags::kCapability;
 
 // Of a directory that we write, and in which `name` is known to mean the result.
 std::optional<InodeId> child_in(const NameCache& cache, uint64_t dir, const std::string& name) {
@@ -41,6 +44,9 @@ Plan plan(const NameCache& cache, const wire::MakeT& op) {
                             S_ISFIFO(op.mode) || S_ISSOCK(op.mode);
     if (child_in(cache, op.parent, op.name) != InodeId{} || op.nameless || !known_type ||
         op.target.find('\0') != std::string::npos)
+        return std::nullopt;
+    const Attr parent = *cache.attr(InodeId{op.parent});
+    if ((parent.flags & InodeFlags::kDefaultAcl) != 0 && !parent.xattrs.find(kDefaultAclName))
         return std::nullopt;
     return LogPlan{{{InodeId{op.parent}, entries_change(S_ISDIR(op.mode) ? 1 : 0)}}, {}, {}};
 }
@@ -118,14 +124,42 @@ Plan plan(const NameCache& cache, const wire::SetAttrT& op) {
     return plan_under(dir, ino, set);
 }
 
+// Sets the attribute, or without a value removes it. `permissions`: those of a new access ACL.
+Plan plan_xattr(const NameCache& cache,
+                InodeId ino,
+                const std::string& name,
+                std::optional<Bytes> value,
+                std::optional<uint32_t> permissions = {}) {
+    const InodeId dir = cache.cover(ino);
+    const std::optional<Attr> was = dir ? cache.attr(ino) : std::nullopt;
+    if (!was || (was->flags & kSpecial) != 0) return std::nullopt;
+    if (!S_ISDIR(was->mode) && (!S_ISREG(was->mode) || name == kDefaultAclName))
+        return std::nullopt;
+    const auto set = [name, value = std::move(value), permissions](Attr& attr, Nanos time) {
+        const uint32_t flag = InodeFlags::of_xattr(name);
+        attr.flags = value ? attr.flags | flag : attr.flags & ~flag;
+        attr.xattrs = attr.xattrs.with(name, value ? std::optional(View(*value)) : std::nullopt);
+        if (permissions) attr.mode = (attr.mode & ~0777u) | *permissions;
+        touch(attr, time);
+    };
+    return plan_under(dir, ino, set);
+}
+
 // Requires: the name is of a namespace that the leader keeps (ops/xattrs.cc).
 Plan plan(const NameCache& cache, const wire::SetXattrT& op) {
-    const InodeId ino{op.ino}, dir = cache.cover(ino);
-    const std::optional<Attr> was = dir ? cache.attr(ino) : std::nullopt;
-    if (!was || (was->flags & kSpecial) != 0 || !(S_ISREG(was->mode) || S_ISDIR(was->mode)) ||
-        !cache.has_room_for(op))
-        return std::nullopt;
-    return plan_under(dir, ino, touch<Attr>);
+    const InodeId ino{op.ino};
+    if (!is_acl_name(op.name)) {
+        Plan plan = plan_xattr(cache, ino, op.name, op.value);
+        const bool is_small = plan && cache.attr(ino)->xattrs.is_complete() &&
+                              op.value.size() <= kMaxXattrListBytes / 2;
+        if (plan && !is_small && !cache.has_room_for(op)) plan.reset();
+        return plan;
+    }
+    const std::optional<Acl> acl = Acl::parse(op.value);
+    if (!acl || op.value.size() > Acl::kBytesMax) return std::nullopt;
+    if (op.name == kDefaultAclName) return plan_xattr(cache, ino, op.name, acl->bytes());
+    if (acl->is_only_mode()) return plan_xattr(cache, ino, op.name, std::nullopt, acl->mode());
+    return plan_xattr(cache, ino, op.name, acl->bytes(), acl->mode());
 }
 
 }  // namespace
@@ -137,7 +171,54 @@ std::optional<LogPlan> plan_change(const NameCache& cache, const wire::MutationO
     if (const auto* rename = op.AsRename()) return plan(cache, *rename);
     if (const auto* set = op.AsSetAttr()) return plan(cache, *set);
     if (op.AsSetXattr() && wire::fits_batch(op)) return plan(cache, *op.AsSetXattr());
+    if (const auto* remove = op.AsRemoveXattr(); remove && wire::fits_batch(op))
+        return plan_xattr(cache, InodeId{remove->ino}, remove->name, std::nullopt);
     return std::nullopt;
+}
+
+bool applies_as_planned(const wire::MutationOpUnion& op,
+                        const Attr& was,
+                        const Caller& caller,
+                        const wire::IdMap* ids) {
+    const auto* xattr = op.AsSetXattr();
+    if (xattr && xattr->name == kAclName && (was.mode & S_ISGID) != 0) {
+        const bool is_member = caller.gid == was.gid || std::ranges::count(caller.groups, was.gid);
+        const bool keeps_setgid =
+            ids ? is_member && wire::is_mapped(*ids, was.gid) : is_member || caller.uid == 0;
+        if (!keeps_setgid) return false;
+    }
+    if (!ids) return true;
+    // A hidden owner is shown as the squashed one.
+    const auto is_ours = [ids](uint32_t id, bool is_group) {
+        return wire::is_mapped(*ids, id) && !(ids->hides() && id == wire::squashed(*ids, is_group));
+    };
+    if (!is_ours(was.uid, false)) return false;
+    if (xattr) return is_acl_name(xattr->name) || xattr->name.starts_with("user.");
+    const auto* set = op.AsSetAttr();
+    const auto sets = [set](wire::SetAttrBits bit) {
+        return set && (set->valid & static_cast<uint32_t>(bit)) != 0;
+    };
+    if (sets(wire::SetAttrBits::mode) && (set->mode & S_ISGID) != 0 && !is_ours(was.gid, true))
+        return false;
+    return (!sets(wire::SetAttrBits::uid) || is_ours(set->uid, false)) &&
+           (!sets(wire::SetAttrBits::gid) || is_ours(set->gid, true));
+}
+
+Attr newborn(const Attr& parent, const wire::MakeT& op, const wire::LoggedOpT& logged) {
+    const wire::CallerT& who = *logged.caller;
+    const Birth birth{InodeId{logged.ino}, op.mode, op.rdev, who.uid, who.gid, op.target.size()};
+    Attr attr = born_in(parent, birth, logged.time_ns);
+    if (S_ISDIR(op.mode)) attr.allocated = kBlockSize;
+    const std::optional<View> acl = parent.xattrs.find(kDefaultAclName);
+    const InheritedAcls inherited = inherit_acls(acl, attr.mode, who.umask);
+    attr.mode = inherited.mode;
+    attr.flags |= inherited.flags;
+    attr.xattrs = XattrSet::none();
+    for (const std::string_view name : {kAclName, kDefaultAclName}) {
+        if ((attr.flags & InodeFlags::of_xattr(name)) != 0)
+            attr.xattrs = attr.xattrs.with(name, acl);
+    }
+    return attr;
 }
 
 }  // namespace lumeofs::client

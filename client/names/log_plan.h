@@ -18,4 +18,14 @@ struct LogPlan {
 
 std::optional<LogPlan> plan_change(const NameCache& cache, const wire::MutationOpUnion& op);
 
+// For a planned change of attributes: the leader neither refuses it under the export's `ids`, which
+// may be null, nor clears a setgid bit for this caller (N4).
+bool applies_as_planned(const wire::MutationOpUnion& op,
+                        const Attr& was,
+                        const Caller& caller,
+                        const wire::IdMap* ids);
+
+// The attributes that apply will give the new inode.
+Attr newborn(const Attr& parent, const wire::MakeT& op, const wire::LoggedOpT& logged);
+
 }  // namespace lumeofs::client

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/names/written_directories.h"
 
+#include <sys/stat.h>
+
+#include <algorithm>
 #include <utility>
 
 #include "common/base/planted_bug.h"
@@ -19,6 +22,13 @@ constexpr uint32_t kChangesUntilRetry = 8;
 constexpr Nanos kKeptAgainstReaders = 100 * kMillisecond;
 constexpr uint32_t kSurveyBytes = 64 * 1024;  // some 280 names
 constexpr uint32_t kSurveyPagesMax = 256;
+
+bool has_shared_files(const wire::MetaReplyT& page) {
+    const auto files = std::ranges::count_if(page.entries, [](const auto& entry) {
+        return entry->attr && !S_ISDIR(entry->attr->mode) && entry->attr->nlink == 1;
+    });
+    return files > std::ssize(page.alone) - std::ranges::count(page.alone, page.attr->ino);
+}
 
 }  // namespace
 
@@ -43,7 +53,7 @@ void WrittenDirectories::keep_ancestors(const Directory& directory) {
         up->second.used = directory.used;
 }
 
-bool WrittenDirectories::take(InodeId dir, Task then) {
+bool WrittenDirectories::take(InodeId dir, Task then, bool recall_readers) {
     const auto known = directories_.find(dir);
     const bool may_be_private =
         known != directories_.end() &&
@@ -51,11 +61,14 @@ bool WrittenDirectories::take(InodeId dir, Task then) {
     if (!may_be_private && !wants_any()) return false;
     Directory& directory = directories_[dir];
     if (directory.state > State::held) return false;
+    if (recall_readers && !directory.recalls_readers) directory.refused_until = 0;
     if (loop_.now() < directory.refused_until && ++directory.changes_refused != kChangesUntilRetry)
         return false;
     directory.waiting.push_back(std::move(then));
     if (directory.asking) return true;
     directory.cookie = directory.pages = 0;
+    directory.recalls_readers = recall_readers;
+    directory.is_partial = false;
     survey(dir, directory);
     return true;
 }
@@ -74,6 +87,7 @@ void WrittenDirectories::survey(InodeId dir, Directory& directory) {
     op.cookie = directory.cookie;
     op.max_bytes = kSurveyBytes;
     op.plus = op.write = true;
+    op.recall_readers = directory.recalls_readers;
     op.scope = wants_any() ? wire::LeaseScope::any_directory : wire::LeaseScope::only_private;
     const uint64_t epoch = names_.cache().epoch(), lost = sessions_lost_;
     meta_.query({}, op, [=, this, first = directory.pages == 0](const MetaAnswer& answer) {
@@ -98,6 +112,9 @@ void WrittenDirectories::on_page(InodeId dir,
     } else if (granted && names_.cache().learn_survey(page, epoch, dir, first)) {
         directory.refused_until = 0;
         directory.changes_refused = 0;
+        directory.quotas = quota_scope_of(page);
+        directory.is_partial |= has_shared_files(page);
+        logs_acls_ = page.logs_acls;
         names_.keep_listing(answer, directory.cookie);
         directory.surveyed = page.at_end || ++directory.pages == kSurveyPagesMax;
         if (!page.entries.empty()) directory.cookie = page.entries.back()->cookie;
@@ -106,13 +123,13 @@ void WrittenDirectories::on_page(InodeId dir,
         directory.refused_until = loop_.now() + kAskAgain;
     }
     const std::vector<Task> waiting = std::exchange(directory.waiting, {});
-    names_.drop_if_full();
     for (const Task& then : waiting) then();
 }
 
 void WrittenDirectories::made(InodeId dir, InodeId parent) {
     Directory& directory = directories_[dir];
     directory.nesting = directories_.at(parent).nesting + 1;
+    directory.quotas = directories_.at(parent).quotas;
     if (!wants_any()) {
         directory.parent = parent;
         directory.top = directories_.at(parent).top ? directories_.at(parent).top : parent;
@@ -150,6 +167,11 @@ void WrittenDirectories::on_recall(const wire::RecallT& recall) {
 void WrittenDirectories::give_back(InodeId dir) {
     if (directories_[dir].state <= State::held) close(dir, false);
     names_.log().hurry(names_.log().position_of(dir));
+}
+
+void WrittenDirectories::give_back_if_partial(InodeId dir) {
+    const Directory& directory = directories_.at(dir);
+    if (directory.is_partial && !directory.recalls_readers) give_back(dir);
 }
 
 // The leader ends the lease of a directory that is removed by itself.

@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "client/names/known_names.h"
+#include "client/names/quota_scope.h"
 
 namespace lumeofs::client {
 
@@ -33,7 +34,11 @@ public:
         : loop_(loop), meta_(meta), names_(names), options_(options) {}
 
     // False: it is not to be had now. Else `then` is called when we have it, or were refused.
-    bool take(InodeId dir, Task then);
+    // `recall_readers`: its survey first takes other sessions' read leases away.
+    bool take(InodeId dir, Task then, bool recall_readers);
+    // Gives it back if a survey with `recall_readers` may cover more of its files.
+    void give_back_if_partial(InodeId dir);
+    bool logs_acls() const { return logs_acls_; }
     void use(InodeId dir);      // for a change
     void keep(InodeId dir);     // a file in it is being written
     void created(InodeId dir);  // by a committed mkdir
@@ -42,6 +47,7 @@ public:
     void removed(InodeId dir);
     // False below a long chain of logged directories: only the leader can enforce the depth limit.
     bool may_log_mkdir(InodeId parent) const { return directories_.at(parent).nesting < 64; }
+    const QuotaScope* quota_scope(InodeId held) const { return directories_.at(held).quotas.get(); }
 
     void on_recall(const wire::RecallT& recall);
     void give_back(InodeId dir);
@@ -63,9 +69,12 @@ private:
         bool asking = false;
         bool void_grant = false;  // it was given back while we asked [27]
         bool surveyed = false;
+        bool recalls_readers = false;
+        bool is_partial = false;  // another session has something of a surveyed file
         uint64_t cookie = 0;
         uint32_t pages = 0;
         uint32_t nesting = 0;  // below the nearest directory that was not made in the log
+        QuotaScopePtr quotas;
         std::vector<Task> waiting;
     };
 
@@ -83,6 +92,7 @@ private:
     std::map<InodeId, Directory> directories_;
     std::vector<InodeId> to_give_back_;  // gathered for one message
     uint64_t sessions_lost_ = 0;
+    bool logs_acls_ = false;  // as of the last grant
 };
 
 }  // namespace lumeofs::client

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/planted_bug.h"
+#include "common/wire/permission_lease.h"
 
 namespace lumeofs::client {
 namespace {
@@ -13,7 +14,9 @@ constexpr Nanos kSnapshotLent = kSecond;
 
 // Neither set-id bits nor other rules of the leader's have a say.
 bool is_plain(const Attr& was, const SetAttrs& attrs) {
-    constexpr uint32_t kRules = InodeFlags::kProtected | InodeFlags::kAcl | InodeFlags::kCapability;
+    constexpr uint32_t kRules = InodeFlags::kProtected | InodeFlags::kCapability;
+    // A leader that sends no ACLs would show others the ACL without our buffered mode.
+    if ((was.flags & InodeFlags::kAcl) != 0 && !was.xattrs.find(kAclName)) return false;
     return (was.flags & kRules) == 0 && ((was.mode | attrs.mode.value_or(0)) & 06000) == 0 &&
            !attrs.size && !attrs.flags && !attrs.atime_now && !attrs.mtime_now;
 }
@@ -23,7 +26,7 @@ bool must_follow_data(const Inode& inode, const SetAttrs& attrs) {
     if (!inode.dirty()) return false;
     const Held* held = inode.held.get();
     return held == nullptr || !held->attr_known || held->gathered != SetAttrs{} || attrs.mtime ||
-           !is_plain(held->attr, attrs) || held->changes_quota(attrs);
+           !is_plain(held->attr, attrs);
 }
 
 }  // namespace
@@ -34,6 +37,15 @@ std::optional<Attr> Attributes::known(const Caller& caller, InodeId ino) const {
     if ((inode && inode->lease.releasing()) || !names_.counts(caller)) return std::nullopt;
     std::optional<Attr> attr = names_.attr(ino);
     if (attr) attr = inodes_.overlaid(*attr);
+    return attr;
+}
+
+std::optional<Attr> Attributes::permissions(const Caller& caller, InodeId dir) const {
+    // With a read lease again, one request brings attributes that the kernel may keep.
+    if (ViewNumbers::is_view(dir) || names_.cache().has(dir)) return std::nullopt;
+    std::optional<Attr> attr = names_.attr(wire::permission_lease_of(dir));
+    if (!attr || !names_.counts(caller) || names_.kernel().is_gated(dir)) return std::nullopt;
+    attr->ino = dir;
     return attr;
 }
 
@@ -134,7 +146,10 @@ void Attributes::setattr(const Caller& caller,
         gather(inode, attrs);
         return done(inode->shown());
     }
-    if (!must_follow_data(*inode, attrs)) return set(caller, ino, attrs, std::move(done));
+    // The leader checks a change of owner against the committed size.
+    if (!must_follow_data(*inode, attrs) &&
+        (!inode->dirty() || changes_.quotas().may_gather(caller, *inode, attrs)))
+        return set(caller, ino, attrs, std::move(done));
     ++inode->opens.pending;
     flusher_.flush(inode, [=, this](const Status&) {
         --inode->opens.pending;
@@ -171,10 +186,11 @@ bool Attributes::may_gather(const Caller& caller, const Inode& inode, const SetA
     if (!inode.opens.created && !changes_.acks().allowed().sole_writer) return false;
     const bool only_times = !attrs.mode && !attrs.uid && !attrs.gid;
     if (!only_times && (inode.held->attr.size > 0 || inode.unwritten.committing)) return false;
-    return is_plain(inode.held->attr, attrs) && !inode.held->changes_quota(attrs);
+    return is_plain(inode.held->attr, attrs) && changes_.quotas().may_gather(caller, inode, attrs);
 }
 
 void Attributes::gather(const InodePtr& inode, const SetAttrs& attrs) {
+    changes_.quotas().charge_gathered(*inode, attrs);
     SetAttrs& gathered = inode->held->gathered;
     if (attrs.mode) gathered.mode = *attrs.mode & 07777;
     if (attrs.uid) gathered.uid = attrs.uid;

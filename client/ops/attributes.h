@@ -45,6 +45,8 @@ public:
 
     // Without asking the leader; nullopt: not known here.
     std::optional<Attr> known(const Caller& caller, InodeId ino) const;
+    // Of a directory that has only a permission lease. Times, size and link count may be outdated.
+    std::optional<Attr> permissions(const Caller& caller, InodeId dir) const;
     // The flag is known to be clear. A partial lease suffices: the kernel asks before each write.
     bool lacks_flag(const Caller& caller, InodeId ino, uint32_t flag) const;
     // An answer of the leader as it is shown, with what the kernel may keep of it, and of the name

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "client/rpc/convert.h"
-#include "common/base/name_rules.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
 
@@ -15,15 +14,6 @@ namespace lumeofs::client {
 namespace {
 
 constexpr Nanos kBetweenRemovals = 20 * kMillisecond;
-
-Attr newborn(const Attr& parent, const wire::MakeT& op, const wire::LoggedOpT& logged) {
-    const wire::CallerT& who = *logged.caller;
-    const Birth birth{InodeId{logged.ino}, op.mode, op.rdev, who.uid, who.gid, op.target.size()};
-    Attr attr = born_in(parent, birth, logged.time_ns);
-    if (!S_ISLNK(op.mode)) attr.mode &= ~(who.umask & 0777);
-    if (S_ISDIR(op.mode)) attr.allocated = kBlockSize;
-    return attr;
-}
 
 }  // namespace
 
@@ -77,6 +67,12 @@ std::optional<LogPlan> Changes::plan_of(const Change& change) const {
     const NameCache& cache = names_.cache();
     std::optional<LogPlan> plan = plan_change(cache, change.op);
     if (!plan) return plan;
+    if (wire::attributes_changed_by(change.op)) {
+        const wire::IdMap* ids = meta_.exported() ? meta_.exported()->ids.get() : nullptr;
+        if ((wire::changes_acl(change.op) && !directories_.logs_acls()) ||
+            !applies_as_planned(change.op, *cache.attr(plan->subject), change.caller, ids))
+            return std::nullopt;
+    }
     if (const auto* make = change.op.AsMake()) {
         if (S_ISDIR(make->mode) && !directories_.may_log_mkdir(InodeId{make->parent})) plan.reset();
     } else if (cache.is_written(plan->subject) && !acks_.allowed().sole_writer) {
@@ -108,6 +104,25 @@ std::vector<InodeId> Changes::directories_of(const wire::MutationOpUnion& op) co
     return dirs;
 }
 
+// The kernel does not say in which directory it found an inode, but the leader's answers do.
+void Changes::watch_for_bulk(Change& change) {
+    const InodeId ino = wire::attributes_changed_by(change.op);
+    if (!ino && !change.op.AsUnlink()) return bulk_.added_name(change.caller.pid);
+    if (!wire::fits_batch(change.op)) return;
+    change.is_bulk = bulk_.is_active(meta_.cluster_now());
+    if (ino) change.directory = names_.cache().leased_under(ino);
+    if (ino && !change.directory && change.is_bulk) {
+        const std::optional<Attr> attr = names_.attr(ino);
+        change.directory = attr && S_ISDIR(attr->mode) ? ino : bulk_.take_missed_directory();
+    }
+    change.done =
+        [this, pid = change.caller.pid, done = std::move(change.done)](MetaAnswer answer) {
+            if (answer.status.is_ok())
+                bulk_.changed(pid, meta_.cluster_now(), InodeId{answer.reply.directory});
+            done(std::move(answer));
+        };
+}
+
 // It is called again whenever what it has waited for has come.
 void Changes::go_on(const ChangePtr& change) {
     NameLog& log = names_.log();
@@ -117,20 +132,25 @@ void Changes::go_on(const ChangePtr& change) {
     const auto again = [=, this] { go_on(change); };
     const auto* rename = change->op.AsRename();
     const bool data_first = !change->data_sent && (change->op.AsLink() || rename);
-    const std::vector<InodeId> dirs = directories_of(change->op);
+    std::vector<InodeId> dirs = directories_of(change->op);
     for (InodeId dir : dirs) names_.kernel().names_change(dir);
+    if (change->directory) dirs.push_back(change->directory);
     if (may_log(change->caller) && change->caller.waits()) {
         const auto is_ours = [&cache](InodeId dir) { return cache.writes(dir); };
         while (change->asked < dirs.size()) {
             const InodeId dir = dirs[change->asked++];
             if (is_ours(dir)) continue;
-            if (!cache.is_changing(dir) && directories_.take(dir, again)) return;
+            if (!cache.is_changing(dir) && directories_.take(dir, again, change->is_bulk)) return;
             change->asked = SIZE_MAX;
         }
         for (InodeId dir : dirs) {
             if (is_ours(dir)) directories_.use(dir);
         }
-        if (std::optional<LogPlan> plan = plan_of(*change)) {
+        std::optional<LogPlan> plan = plan_of(*change);
+        using Supply = LogQuotas::Supply;
+        const Supply quota = plan ? quotas_.admit(change->caller, change->op) : Supply::refused;
+        if (quota == Supply::requested) return quotas_.wait(again);
+        if (plan && quota == Supply::ready) {
             if (data_first &&
                 (!rename || plan->victim || inodes_.untold().fails_new_name(plan->subject)))
                 return send_data(change);
@@ -140,6 +160,8 @@ void Changes::go_on(const ChangePtr& change) {
             if (rename) names_.before_rename(*rename, [] {});  // both are leased: it asks nothing
             return answer(*change, std::move(*plan));
         }
+        if (change->is_bulk && dirs.size() == 1 && is_ours(dirs[0]))
+            directories_.give_back_if_partial(dirs[0]);
     }
     if (data_first) return send_data(change);
     // A rename may publish a whole tree.
@@ -177,12 +199,16 @@ void Changes::answer(Change& change, LogPlan plan) {
                   !planted_bug("client.open_victim_is_freed");
 
     MetaAnswer answer;
+    quotas_.charge(change.caller, change.op, &answer.reply);
     if (auto* make = change.op.AsMake()) {
         make->exclusive = true;
         plan.subject = names_.log().next_inode();
         logged.ino = plan.subject.value;
         const InodeId parent{make->parent};
-        cache.add_made(newborn(*cache.attr(parent), *make, logged), parent);
+        const Attr made = newborn(*cache.attr(parent), *make, logged);
+        // A replay or a recovery copy gets no wider mode, whatever becomes of the default ACL.
+        make->mode &= made.mode | ~0777u;
+        cache.add_made(made, parent);
         if (S_ISDIR(make->mode)) directories_.made(plan.subject, parent);
         plan.touched.emplace_back(plan.subject, nullptr);
         const bool writer = (make->open_flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
@@ -207,7 +233,6 @@ void Changes::answer(Change& change, LogPlan plan) {
     logged.op = std::move(change.op);
     names_.log().append(std::move(entry));
     if (removes_directory) directories_.removed(plan.victim);
-    names_.drop_if_full();
     change.done(std::move(answer));
 }
 
@@ -216,7 +241,10 @@ void Changes::before_listing(const Caller& caller, InodeId dir, const Task& list
     const bool removing = meta_.cluster_now() < removing_until_ && cache.attr(dir) &&
                           !cache.is_written(dir) &&
                           cache.is_written(InodeId{cache.wire_attr(dir)->parent});
-    if (!removing || !may_log(caller) || !directories_.take(dir, list)) list();
+    const bool is_bulk = cache.attr(dir) && !cache.is_written(dir) &&
+                         bulk_.expects_changes_after_listing(caller.pid, meta_.cluster_now());
+    if (!(removing || is_bulk) || !may_log(caller) || !directories_.take(dir, list, is_bulk))
+        list();
 }
 
 // --- fsync

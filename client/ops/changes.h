@@ -9,7 +9,9 @@
 #include <optional>
 
 #include "client/coherence/early_acks.h"
+#include "client/coherence/log_quotas.h"
 #include "client/coherence/lost_locks.h"
+#include "client/names/bulk_change.h"
 #include "client/names/log_plan.h"
 #include "client/names/view_changes.h"
 #include "client/names/written_directories.h"
@@ -24,14 +26,16 @@ public:
             Inodes& inodes,
             Flusher& flusher,
             const LostLocks& lost_locks,
-            EarlyAcks& acks)
+            EarlyAcks& acks,
+            LogQuotas& quotas)
         : meta_(meta),
           names_(names),
           directories_(directories),
           inodes_(inodes),
           flusher_(flusher),
           lost_locks_(lost_locks),
-          acks_(acks) {}
+          acks_(acks),
+          quotas_(quotas) {}
 
     // `op` is a Make, Link, Unlink, Rename, SetAttr, SetXattr or RemoveXattr.
     template <typename T>
@@ -41,12 +45,17 @@ public:
         if (names_view(change->op))
             return change_view(meta_, names_, caller, change->op, change->done);
         change->losses = names_.log().losses();
+        if (acks_.allowed().sole_writer) watch_for_bulk(*change);
         go_on(change);
     }
 
     EarlyAcks& acks() const { return acks_; }
+    LogQuotas& quotas() const { return quotas_; }
+    bool logs_acls_of(const Caller& caller, InodeId ino) const {
+        return may_log(caller) && directories_.logs_acls() && names_.cache().cover(ino);
+    }
 
-    // A program begins to list it. If it is removing a tree, it is going to need the lease. The
+    // A program begins to list it. If it is changing a tree, it is going to need the lease. The
     // listing comes with that, so `list` is called after it.
     void before_listing(const Caller& caller, InodeId dir, const Task& list);
 
@@ -63,6 +72,8 @@ private:
         size_t asked = 0;     // for so many of its directories
         bool data_sent = false;
         bool follows_closed_data = false;
+        bool is_bulk = false;
+        InodeId directory = {};  // whose lease may cover a change of attributes
     };
     using ChangePtr = std::shared_ptr<Change>;
 
@@ -72,6 +83,7 @@ private:
                     const std::string& name,
                     const Task& then);
     void after_data(const ChangePtr& change, InodeId ino, const Task& then);
+    void watch_for_bulk(Change& change);
     void go_on(const ChangePtr& change);
     bool wait_for_closed_data(const ChangePtr& change, InodeId victim);
     void commit(const ChangePtr& change);
@@ -87,6 +99,8 @@ private:
     Flusher& flusher_;
     const LostLocks& lost_locks_;
     EarlyAcks& acks_;
+    LogQuotas& quotas_;
+    BulkChange bulk_;
     Nanos removing_until_ = 0;  // cluster time
 };
 

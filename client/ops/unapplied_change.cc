@@ -65,6 +65,8 @@ UnappliedChange unapplied_change(const NameLog::Entry& entry) {
                 {at(set->ino, "")},
                 " " + quoted_bytes(set->name) + " " + quoted_bytes(as_text(set->value))};
     }
+    if (const auto* remove = op.AsRemoveXattr())
+        return {"removexattr", {at(remove->ino, "")}, " " + quoted_bytes(remove->name)};
     return {wire::EnumNameMutationOp(op.type), {{entry.touched.front().first, ""}}, ""};
 }
 

@@ -8,8 +8,6 @@
 namespace lumeofs::client {
 namespace {
 
-constexpr size_t kAclsKept = 16 * 1024;
-
 // `ls` asks once for each mount for a label that is refused, and for each file for one that is
 // missing.
 Status check_xattr(std::string_view name) {
@@ -23,6 +21,15 @@ Status check_xattr(std::string_view name) {
     return Status(Errc::opnotsupp);
 }
 
+// Nothing if the inode's attributes do not tell.
+std::optional<Result<Bytes>> xattr_in(const Attr& attr, std::string_view name) {
+    const std::optional<View> value = attr.xattrs.find(name);
+    if (!value && attr.xattrs.is_complete()) return Result<Bytes>(Errc::nodata);
+    if (!value) return std::nullopt;
+    const std::optional<Acl> acl = name == kAclName ? Acl::parse(*value) : std::nullopt;
+    return acl ? acl->with_mode(attr.mode).bytes() : Bytes(value->begin(), value->end());
+}
+
 }  // namespace
 
 // The commit of earlier writes takes capabilities away, and sets the mode that goes with them.
@@ -32,44 +39,83 @@ void Xattrs::after_own_changes(InodeId ino, bool matter, const Task& then) {
     flusher_.flush(inode, [then](const Status&) { then(); });
 }
 
+// `question` is the key of the answer in the cache.
+template <typename Query>
+void Xattrs::ask(const Caller& caller,
+                 const Query& op,
+                 const std::string& question,
+                 Done<Bytes> done) {
+    const InodeId ino{op.ino};
+    const std::optional<Attr> now = attributes_.known(caller, ino);
+    const bool has_capability = now && (now->flags & InodeFlags::kCapability) != 0;
+    const InodePtr inode = inodes_.find(ino);
+    after_own_changes(
+        ino, (has_capability && inode && inode->dirty()) || question == kChunksName, [=, this] {
+            const bool is_cacheable = !caller.check && !question.starts_with(kVirtualPrefix);
+            const auto attr = is_cacheable ? attributes_.known(caller, ino) : std::nullopt;
+            if (const auto* kept = attr ? answers_.find(*attr, question) : nullptr)
+                return done(*kept);
+            meta_.query(caller, op, [=, this](const MetaAnswer& answer) {
+                const Errc code = answer.status.code();
+                if (attr && (code == Errc::ok || code == Errc::nodata))
+                    answers_.keep(*attr, question, data_of(answer));
+                // A program that stands in a directory that is gone has no ACL to pass.
+                if (code == Errc::noent && InodeFlags::of_xattr(question) != 0)
+                    return done(Errc::nodata);
+                done(data_of(answer));
+            });
+        });
+}
+
 void Xattrs::get(const Caller& caller, InodeId ino, const std::string& name, Done<Bytes> done) {
     if (const Status status = check_xattr(name); !status.is_ok()) return done(status);
-    const uint32_t flag = InodeFlags::of_xattr(name);
-    const bool is_acl = flag == InodeFlags::kAcl || flag == InodeFlags::kDefaultAcl;
-    if (is_acl && !meta_.views.is_in_snapshot(ino)) {
+    if (is_acl_name(name) && !meta_.views.is_in_snapshot(ino)) {
         done = [this, caller, ino, done = std::move(done)](Result<Bytes> acl) {
             names_.kernel().tell_acl(ino, names_.counts(caller) && names_.attr(ino));
             done(std::move(acl));
         };
     }
-    const std::optional<Attr> attr = flag != 0 ? attributes_.known(caller, ino) : std::nullopt;
+    const uint32_t flag = InodeFlags::of_xattr(name);
     if (flag != 0 && attributes_.lacks_flag(caller, ino, flag)) return done(Errc::nodata);
-    const auto kept = kept_.find({ino, flag});
-    if (attr && kept != kept_.end() && kept->second.version == attr->version)
-        return done(kept->second.value);
+    if (is_acl_name(name) || (!caller.check && !name.starts_with(kVirtualPrefix))) {
+        const std::optional<Attr> attr = attributes_.known(caller, ino);
+        if (auto value = attr ? xattr_in(*attr, name) : std::nullopt)
+            return done(std::move(*value));
+    }
+    if (const auto attr = is_acl_name(name) ? attributes_.permissions(caller, ino) : std::nullopt) {
+        if ((attr->flags & flag) == 0) return done(Errc::nodata);
+        if (auto value = xattr_in(*attr, name)) return done(std::move(*value));
+    }
     wire::GetXattrT op;
     op.ino = ino.value;
     op.name = name;
-    const bool capability = flag == InodeFlags::kCapability;
-    after_own_changes(ino, (capability && attr) || name == kChunksName, [=, this] {
-        meta_.query(caller, op, [=, this](const MetaAnswer& answer) {
-            if (kept_.size() >= kAclsKept) kept_.clear();
-            if (flag != 0 && !capability && answer.reply.attr)
-                kept_[{ino, flag}] = {answer.reply.attr->version, answer.reply.data};
-            // A program that stands in a directory that is gone has no ACL to pass.
-            if (flag != 0 && answer.status.code() == Errc::noent) return done(Errc::nodata);
-            done(data_of(answer));
-        });
-    });
+    ask(caller, op, name, std::move(done));
 }
 
 void Xattrs::list(const Caller& caller, InodeId ino, Done<Bytes> done) {
-    wire::ListXattrT op;
-    op.ino = ino.value;
     const std::optional<Attr> attr = attributes_.known(caller, ino);
-    after_own_changes(ino, attr && (attr->flags & InodeFlags::kCapability) != 0, [=, this] {
-        meta_.query(caller, op, [done](const MetaAnswer& answer) { done(data_of(answer)); });
-    });
+    if (!attr || !attr->xattrs.is_complete()) {
+        wire::ListXattrT op;
+        op.ino = ino.value;
+        // No attribute has these names: they lack a namespace.
+        return ask(caller, op, caller.uid == 0 ? "list for root" : "list", std::move(done));
+    }
+    Bytes names;
+    for (const std::string_view name : attr->xattrs.names()) {
+        if (caller.uid != 0 && name.starts_with("trusted.")) continue;
+        names.insert(names.end(), name.begin(), name.end());
+        names.push_back(0);
+    }
+    done(std::move(names));
+}
+
+// A logged ACL may overtake unwritten data, unless that brings a mode of its own.
+bool Xattrs::must_follow_data(const Caller& caller, const wire::SetXattrT& op) const {
+    if (!is_acl_name(op.name)) return op.name == kCapabilityName;
+    const InodePtr inode = inodes_.find(InodeId{op.ino});
+    return inode &&
+           (!inode->held || inode->held->gathered.mode || (inode->held->attr.mode & 06000) != 0 ||
+            !changes_.logs_acls_of(caller, inode->ino));
 }
 
 void Xattrs::set(const Caller& caller, const wire::SetXattrT& op, StatusDone done) {
@@ -104,7 +150,7 @@ void Xattrs::set(const Caller& caller, const wire::SetXattrT& op, StatusDone don
         return attributes_.setattr(
             caller, ino, chmod, [done](const Result<Attr>& now) { done(now.status()); });
     }
-    after_own_changes(ino, InodeFlags::of_xattr(op.name) != 0, [=, this] {
+    after_own_changes(ino, must_follow_data(caller, op), [=, this] {
         changes_.carry_out(caller, op, changed(done));
     });
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Xattrs: extended attributes, with ACLs and file capabilities.
 //
-// The kernel asks for these two at each check of permissions, and before writes. The flags of an
-// inode say that it has none, without a message; one that it has is kept for the version of the
-// inode. single-thread: the loop.
+// Under a lease, ACLs and small attributes are read from the inode's attributes, and larger ones
+// cost one request for each version of the inode. single-thread: the loop.
 #pragma once
 
+#include "client/names/xattr_answers.h"
 #include "client/ops/attributes.h"
 
 namespace lumeofs::client {
@@ -17,13 +17,15 @@ public:
            Changes& changes,
            Inodes& inodes,
            Flusher& flusher,
-           Attributes& attributes)
+           Attributes& attributes,
+           MetadataBudget& budget)
         : meta_(meta),
           names_(names),
           changes_(changes),
           inodes_(inodes),
           flusher_(flusher),
-          attributes_(attributes) {}
+          attributes_(attributes),
+          answers_(budget) {}
 
     void get(const Caller& caller, InodeId ino, const std::string& name, Done<Bytes> done);
     void list(const Caller& caller, InodeId ino, Done<Bytes> done);
@@ -31,10 +33,9 @@ public:
     void remove(const Caller& caller, const wire::RemoveXattrT& op, StatusDone done);
 
 private:
-    struct Kept {
-        uint64_t version = 0;
-        Bytes value;
-    };
+    template <typename Query>
+    void ask(const Caller& caller, const Query& op, const std::string& question, Done<Bytes> done);
+    bool must_follow_data(const Caller& caller, const wire::SetXattrT& op) const;
     void after_own_changes(InodeId ino, bool matter, const Task& then);
     MetaDone changed(StatusDone done);
 
@@ -44,7 +45,7 @@ private:
     Inodes& inodes_;
     Flusher& flusher_;
     Attributes& attributes_;
-    std::map<std::pair<InodeId, uint32_t>, Kept> kept_;  // ACLs, by their flags
+    XattrAnswers answers_;
 };
 
 }  // namespace lumeofs::client

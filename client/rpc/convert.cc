@@ -24,6 +24,7 @@ Attr to_attr(const wire::AttrT& wire) {
     attr.reserved_end = wire.reserved_end;
     attr.data_version = wire.data_version;
     attr.flags = wire.flags;
+    attr.xattrs = XattrSet::decode(wire.xattrs);
     return attr;
 }
 
@@ -44,6 +45,7 @@ void put_attr(const Attr& attr, wire::AttrT* into) {
     into->reserved_end = attr.reserved_end;
     into->data_version = attr.data_version;
     into->flags = attr.flags;
+    into->xattrs = attr.xattrs.encoded();
 }
 
 std::unique_ptr<wire::CallerT> to_wire(const Caller& caller) {

@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/base/acl.h"
 
+#include <sys/stat.h>
+
+#include "common/base/inode_flags.h"
+
 namespace lumeofs {
 namespace {
 
@@ -90,6 +94,15 @@ void Acl::map_ids(const std::function<uint32_t(uint32_t id, bool is_group)>& to)
     for (Entry& entry : entries_) {
         if (entry.tag == kUser || entry.tag == kGroup) entry.id = to(entry.id, entry.tag == kGroup);
     }
+}
+
+InheritedAcls inherit_acls(std::optional<View> default_acl, uint32_t mode, uint32_t umask) {
+    if (S_ISLNK(mode)) return {mode, 0};
+    const std::optional<Acl> acl = default_acl ? Acl::parse(*default_acl) : std::nullopt;
+    if (!acl) return {mode & ~(umask & 0777), 0};
+    return {mode & (~0777u | acl->mode()),
+            (S_ISDIR(mode) ? InodeFlags::kDefaultAcl : 0) |
+                (acl->is_only_mode() ? 0 : InodeFlags::kAcl)};
 }
 
 }  // namespace lumeofs

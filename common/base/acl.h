@@ -44,4 +44,12 @@ private:
     std::vector<Entry> entries_;
 };
 
+// The mode of a new inode, and the ACLs (as InodeFlags) for which it gets a copy of its directory's
+// default ACL. The umask counts only without one [58 umask against a default ACL].
+struct InheritedAcls {
+    uint32_t mode = 0;
+    uint32_t flags = 0;
+};
+InheritedAcls inherit_acls(std::optional<View> default_acl, uint32_t mode, uint32_t umask);
+
 }  // namespace lumeofs

@@ -22,6 +22,10 @@ inline constexpr std::string_view kTrashName = "lumeofs.trash";
 inline constexpr std::string_view kDirstatName = "lumeofs.dirstat";
 inline constexpr std::string_view kChunksName = "lumeofs.chunks";
 
+constexpr bool is_acl_name(std::string_view name) {
+    return name == kAclName || name == kDefaultAclName;
+}
+
 struct InodeFlags {
     static constexpr uint32_t kImmutable = 0x10;
     static constexpr uint32_t kAppendOnly = 0x20;

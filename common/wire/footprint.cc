@@ -44,6 +44,29 @@ Footprint of_rename(const RenameT& op) {
     return print;
 }
 
+Footprint of_tree_batch(const TreeBatchT& op) {
+    Footprint print;
+    for (const auto& step : op.steps) {
+        const InodeId dir{step->dir};
+        if (step->ino != 0 && step->action != TreeAction::remove)
+            print.inodes.emplace_back(step->ino);
+        switch (step->action) {
+            case TreeAction::remove:
+                print.names.push_back({dir, step->name, After::unknown, true});
+                break;
+            case TreeAction::copy:
+            case TreeAction::link: print.names.push_back({dir, step->name, After::unknown}); break;
+            case TreeAction::publish:
+                print.names.push_back({dir, step->name, After::unknown, false, true});
+                print.names.push_back({dir, step->new_name, After::unknown});
+                break;
+            case TreeAction::chown:
+            case TreeAction::finish: break;
+        }
+    }
+    return print;
+}
+
 }  // namespace
 
 Footprint footprint_of(const MutationOpUnion& op) {
@@ -97,6 +120,9 @@ Footprint footprint_of(const MutationOpUnion& op) {
             for (uint64_t ino : op.AsMirrorStep()->inodes) print.inodes.emplace_back(ino);
             print.takes_all_leases = true;
             return print;
+        case MutationOp::TreeBatch: return of_tree_batch(*op.AsTreeBatch());
+        case MutationOp::StartTreeJob:
+        case MutationOp::CancelTreeJob:
         case MutationOp::RenameSnapshot:
         case MutationOp::Purge:
         case MutationOp::SetWriteFence:
@@ -104,6 +130,17 @@ Footprint footprint_of(const MutationOpUnion& op) {
         case MutationOp::NONE: break;
     }
     return print;
+}
+
+InodeId attributes_changed_by(const MutationOpUnion& op) {
+    if (const auto* set = op.AsSetAttr()) return InodeId{set->ino};
+    if (const auto* set = op.AsSetXattr()) return InodeId{set->ino};
+    return InodeId{op.AsRemoveXattr() ? op.AsRemoveXattr()->ino : 0};
+}
+
+bool changes_acl(const MutationOpUnion& op) {
+    if (const auto* set = op.AsSetXattr()) return is_acl_name(set->name);
+    return op.AsRemoveXattr() && is_acl_name(op.AsRemoveXattr()->name);
 }
 
 bool fits_batch(const MutationOpUnion& op) {
@@ -114,12 +151,12 @@ bool fits_batch(const MutationOpUnion& op) {
         return (set->valid & ~static_cast<uint32_t>(plain)) == 0 && !set->leased;
     }
     if (const auto* set = op.AsSetXattr())
-        return set->flags == 0 && InodeFlags::of_xattr(set->name) == 0 &&
+        return set->flags == 0 && set->name != kCapabilityName &&
                !set->name.starts_with(kVirtualPrefix);
     if (const auto* allocate = op.AsAllocate()) return allocate->count <= kMaxChunksPerLoggedOp;
     if (const auto* commit = op.AsCommitWrite())
         return commit->written.size() <= kMaxChunksPerLoggedOp && !commit->cut;
-    return op.AsLink() || op.AsUnlink() || op.AsWriteInline();
+    return op.AsLink() || op.AsUnlink() || op.AsWriteInline() || changes_acl(op);
 }
 
 uint64_t* subject_field(QueryOpUnion& op) {
@@ -135,6 +172,7 @@ uint64_t* subject_field(QueryOpUnion& op) {
         case QueryOp::StatFs:
         case QueryOp::GetNodes:
         case QueryOp::AskMirror:
+        case QueryOp::GetTreeJobs:
         case QueryOp::NONE: break;
     }
     return nullptr;

@@ -3,11 +3,13 @@
 
 #include <algorithm>
 
+#include "common/base/assert.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
 #include "metad/namespace/apply.h"
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/ops/mutations.h"
+#include "metad/namespace/ops/tree_job.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
@@ -27,11 +29,17 @@ Reply answer(const Moment& at, const wire::QueryT& query) {
         case wire::QueryOp::StatFs: return stat_fs(t, InodeId{op.AsStatFs()->ino});
         case wire::QueryOp::GetLayout: {
             const auto* get = op.AsGetLayout();
-            return get_layout(
-                t, InodeId{get->ino}, get->first, get->count, SessionId{query.session}, false);
+            return get_layout(t,
+                              InodeId{get->ino},
+                              get->first,
+                              get->count,
+                              SessionId{query.session},
+                              false,
+                              get->grants_max);
         }
         case wire::QueryOp::GetPath: return get_path(t, *op.AsGetPath());
         case wire::QueryOp::GetNodes: return get_nodes(t, *op.AsGetNodes());
+        case wire::QueryOp::GetTreeJobs: return get_tree_jobs(t, caller, *op.AsGetTreeJobs());
         case wire::QueryOp::AskMirror:  // MirrorService has gone another way
         case wire::QueryOp::NONE: break;
     }
@@ -112,6 +120,8 @@ Errc FileReads::check_bounds(const wire::MutationT& mutation) {
     if (mutation.caller && mutation.caller->groups.size() > kMaxGroupsPerCaller)
         return Errc::toobig;
     if (mutation.batch && mutation.batch->ops.size() > kMaxOpsPerBatch) return Errc::toobig;
+    const auto* loans = mutation.batch ? mutation.batch->loans.get() : nullptr;
+    if (loans && loans->accounts.size() > kMaxLoansPerSession) return Errc::toobig;
     const MutationRules* rules = mutation_rules(mutation.op);
     return rules && rules->too_long(mutation.op) ? Errc::toobig : Errc::ok;
 }
@@ -183,6 +193,11 @@ std::optional<wire::AttrT> FileReads::inode(InodeId ino) {
     const std::optional<InodeRow> row = tables().inodes.load(ino);
     if (!row) return std::nullopt;
     return to_attr(*row);
+}
+
+XattrSet FileReads::xattrs(InodeId ino) {
+    const XattrSet set = tables().xattrs.summary(ino);
+    return tables().db.failed() ? XattrSet() : set;
 }
 
 std::optional<GrowerRow> FileReads::grower(InodeId ino) { return tables().growers.load(ino); }
@@ -389,7 +404,11 @@ size_t FileReads::fewest_copies_by_policy() { return tables().rules.fewest_copie
 std::vector<NodeRow> ClusterReads::nodes() { return tables().nodes.all(); }
 std::optional<NodeRow> ClusterReads::node(NodeId node) { return tables().nodes.load(node); }
 uint64_t ClusterReads::nodes_version() const { return tables().state.nodes_version; }
-Records ClusterReads::records() { return Records(tables().directives.all()); }
+Records ClusterReads::records() {
+    Records all(tables().directives.all());
+    LFS_ASSERT(!tables().db.is_void());  // callers cache them, so try_read() must not get here
+    return all;
+}
 Reign ClusterReads::reign() const { return tables().state.reign; }
 bool ClusterReads::has_applied(const Reign& so_far) {
     if (so_far.id == 0) return true;  // of before there were reigns

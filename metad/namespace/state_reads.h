@@ -18,6 +18,7 @@
 #include "common/base/cluster_format.h"
 #include "common/base/ids.h"
 #include "common/base/result.h"
+#include "common/base/xattr_set.h"
 #include "common/wire/bounds.h"
 #include "common/wire/holdings.h"
 #include "common/wire/messages.h"
@@ -107,6 +108,7 @@ public:
     // ---- inodes
     std::optional<InodeId> resolve(InodeId parent, std::string_view name);
     std::optional<wire::AttrT> inode(InodeId ino);
+    XattrSet xattrs(InodeId ino);
     InodeId last_inode() const;                  // the newest that was ever given
     std::optional<Place> place_of(InodeId ino);  // one of its names
     // Those with this flag among the next `limit` inodes under *below, descending: no index leads
@@ -156,6 +158,9 @@ public:
     std::vector<RuleRow> quotas_over(InodeId dir);               // the nearest first
     std::vector<RuleRow> quotas(InodeId after, uint32_t limit);  // ascending
     void add_quota_rooms(InodeId ino, wire::MetaReplyT* reply);
+    void add_quota_states(InodeId dir, wire::MetaReplyT* reply);  // and `owner_quotas`
+    std::map<SessionId, uint32_t> quota_loans(InodeId account);
+    bool saw_forfeited_loan();  // since this metad has opened its database
     bool has_owner_quotas();
     bool counts_towards_quota(InodeId orphan);
     Accounting accounting();
@@ -175,7 +180,8 @@ public:
                                         uint32_t limit);
     // One of its names, from the root of the snapshot down. Nothing: the snapshot has none.
     std::optional<std::string> path_in(const SnapshotRow& snapshot, InodeId ino);
-    void advance(TreeDiff* diff);  // by one bounded step (tree_diff.h)
+    std::vector<wire::TreeJobT> tree_jobs(uint64_t id = 0);  // that one, or all; ascending
+    void advance(TreeDiff* diff);                            // by one bounded step (tree_diff.h)
 
     Sums in_trash();  // of the inodes that only the trash has
     std::vector<TrashRow> trash_before(uint64_t entry, uint32_t limit);  // the newest first

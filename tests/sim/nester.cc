@@ -3,6 +3,9 @@
 
 #include <fmt/format.h>
 
+#include "client/mount.h"
+#include "tests/support/world/acl_bytes.h"
+
 namespace lumeofs::sim {
 namespace {
 
@@ -24,7 +27,10 @@ void Nester::round() {
     name_ = fmt::format("nest{}", random_.next());
     const auto made = [this](const auto& attr) {
         nest_ = attr->ino;
-        fill(random_.between(1, 8));
+        const auto next = [this](const auto&) { fill(random_.between(1, 8)); };
+        if (!has_default_acl()) return next(Status());
+        const std::string name(kDefaultAclName);
+        vfs_.setxattr({}, nest_, name, acl_bytes(0770, 100), 0, then("setfacl", next));
     };
     vfs_.mkdir({}, kRootInode, name_, 0755, then("mkdir", made));
 }
@@ -70,9 +76,17 @@ void Nester::list(uint64_t cookie, const std::multiset<std::string>& seen, const
 
 void Nester::read_mark() {
     const auto read = [this](const Result<Bytes>& value) {
-        *value == mark() ? use_removed() : fail("its extended attribute has changed");
+        *value == mark() ? read_acl() : fail("its extended attribute has changed");
     };
     vfs_.getxattr({}, marked_, kMark, then("getxattr", read));
+}
+
+void Nester::read_acl() {
+    if (!has_default_acl()) return use_removed();
+    const auto read = [this](const Result<Bytes>& acl) {
+        *acl == acl_bytes(0640, 100) ? use_removed() : fail("its ACL is not the inherited one");
+    };
+    vfs_.getxattr({}, marked_, std::string(kAclName), then("getfacl", read));
 }
 
 void Nester::use_removed() {
@@ -80,7 +94,7 @@ void Nester::use_removed() {
         const client::HandleId file = opened->handle;
         const auto synced = [=, this](const auto&) {
             vfs_.release(file, [](const Status&) {});
-            clear();
+            random_.chance(1, 4) ? remove_by_job() : clear();
         };
         const auto written = [=, this](const auto&) {
             vfs_.fsync({}, file, false, then("fsync of a removed file", synced));
@@ -92,6 +106,42 @@ void Nester::use_removed() {
         vfs_.unlink({}, nest_, "open", then("unlink", removed));
     };
     vfs_.create({}, nest_, "open", 0644, kNewForWriting, then("create", made));
+}
+
+void Nester::remove_by_job() {
+    wire::StartTreeJobT job;
+    job.top = nest_.value;
+    job.parent = kRootInode.value;
+    job.name = name_;
+    wire::MutationOpUnion op;
+    op.Set(std::move(job));
+    doing = "starting a job";
+    const auto started = [this](const client::MetaAnswer& answer) {
+        if (answer.status.code() == Errc::nosys) return clear();
+        answer.status.is_ok() ? await_job(answer.reply.changes) : fail(answer.status.to_string());
+    };
+    vfs_.parts().meta().mutate(client::Change::plain, {}, std::move(op), started);
+}
+
+void Nester::await_job(uint64_t id) {
+    const auto looked = [this](const Result<client::Attr>& found) {
+        if (found) return fail("a name is still there after its job");
+        soon(4 * kSecond, [this] { begin(); });
+    };
+    const auto answered = [=, this](const client::MetaAnswer& answer) {
+        const std::vector<Json> jobs = Json::parse(as_text(answer.reply.data)).items();
+        if (!jobs.empty() && jobs[0]["ended_at"].is_null())
+            return soon(200 * kMillisecond, [=, this] { await_job(id); });
+        // Another client may have removed the emptied nest first.
+        if (jobs.empty() || jobs[0]["state"].text() != "done")
+            return soon(4 * kSecond, [this] { begin(); });
+        if (id % 2 == 0) return vfs_.lookup({}, kRootInode, name_, looked);
+        vfs_.lookup({}, nest_, "0", looked);
+    };
+    wire::GetTreeJobsT op;
+    op.job = id;
+    doing = "waiting for a job";
+    vfs_.parts().meta().query({}, op, answered);
 }
 
 // Once it is empty, another client may be first.

@@ -6,7 +6,9 @@
 // - A listing shows each file once, also in pieces between which the lease goes, and none that was
 //   removed.
 // - An extended attribute of a new file stays.
+// - In a nest with a default ACL, a new file has the inherited ACL (N4, N17).
 // - A file that is removed while it is open can be written and synced.
+// - Once a leader job has removed the nest, no cache shows it or its files.
 //
 // single-thread: the simulation.
 #pragma once
@@ -33,8 +35,12 @@ private:
     void list(uint64_t cookie, const std::multiset<std::string>& seen, const Task& next);
     Bytes mark() const { return {name_.begin(), name_.end()}; }
     void read_mark();
+    bool has_default_acl() const { return name_.back() % 2 == 0; }
+    void read_acl();
     void use_removed();
     void clear();
+    void remove_by_job();
+    void await_job(uint64_t id);
 
     const Remove let_remove_;
     InodeId nest_;

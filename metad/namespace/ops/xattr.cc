@@ -16,8 +16,6 @@ constexpr uint32_t kCreate = 1;
 constexpr uint32_t kReplace = 2;
 constexpr uint32_t kNamesMax = kMaxXattrListBytes;
 
-bool is_acl(std::string_view name) { return name == kAclName || name == kDefaultAclName; }
-
 // The name has one of the namespaces that we keep, and the caller may use it on this inode.
 Errc check_access(const wire::CallerT& caller,
                   const InodeRow& row,
@@ -26,7 +24,7 @@ Errc check_access(const wire::CallerT& caller,
     if (name.empty() || name.size() > kMaxXattrNameBytes) return Errc::range;
     if (name.find('\0') != std::string_view::npos) return Errc::inval;
     if (wanted == kMayWrite && row.has(InodeFlags::kProtected)) return Errc::perm;
-    if (is_acl(name)) {
+    if (is_acl_name(name)) {
         if (row.is_symlink()) return Errc::opnotsupp;
         return wanted == kMayRead || owns(caller, row) ? Errc::ok : Errc::perm;
     }
@@ -85,12 +83,14 @@ Reply set_acl(OpContext& ctx, const wire::SetXattrT& op, InodeRow& row) {
 }  // namespace
 
 void inherit_acl(OpContext& ctx, const InodeRow& parent, InodeRow& row) {
-    std::optional<Bytes> value;
-    if (parent.has(InodeFlags::kDefaultAcl)) value = ctx.t.xattrs.load(parent.ino, kDefaultAclName);
-    const std::optional<Acl> acl = value ? Acl::parse(*value) : std::nullopt;
-    row.mode &= ~0777u | (acl ? acl->mode() : ~ctx.caller.umask);
-    if (acl && row.is_dir()) put_xattr(ctx, row, kDefaultAclName, View(*value));
-    if (acl && !acl->is_only_mode()) put_xattr(ctx, row, kAclName, View(*value));
+    const XattrSet above =
+        parent.has(InodeFlags::kDefaultAcl) ? ctx.t.xattrs.summary(parent.ino) : XattrSet();
+    const std::optional<View> acl = above.find(kDefaultAclName);
+    const InheritedAcls inherited = inherit_acls(acl, row.mode, ctx.caller.umask);
+    row.mode = inherited.mode;
+    for (const std::string_view name : {kDefaultAclName, kAclName}) {
+        if ((inherited.flags & InodeFlags::of_xattr(name)) != 0) put_xattr(ctx, row, name, acl);
+    }
 }
 
 void drop_capability(OpContext& ctx, InodeRow& row) {
@@ -106,7 +106,7 @@ static Reply set_xattr(OpContext& ctx, const wire::SetXattrT& op) {
     }
     if (op.value.size() > kMaxXattrValueBytes) return reply_error(Errc::toobig);
     if ((op.flags & ~(kCreate | kReplace)) != 0) return reply_error(Errc::inval);
-    if (is_acl(op.name)) return set_acl(ctx, op, *row);
+    if (is_acl_name(op.name)) return set_acl(ctx, op, *row);
     const std::optional<Bytes> old = ctx.t.xattrs.load(row->ino, op.name);
     if (old && (op.flags & kCreate) != 0) return reply_error(Errc::exist);
     if (!old && (op.flags & kReplace) != 0) return reply_error(Errc::nodata);
@@ -129,7 +129,8 @@ static Reply remove_xattr(OpContext& ctx, const wire::RemoveXattrT& op) {
     if (Errc e = check_access(ctx.caller, *row, op.name, kMayWrite); e != Errc::ok) {
         return reply_error(e);
     }
-    if (!is_acl(op.name) && !ctx.t.xattrs.load(row->ino, op.name)) return reply_error(Errc::nodata);
+    if (!is_acl_name(op.name) && !ctx.t.xattrs.load(row->ino, op.name))
+        return reply_error(Errc::nodata);
     return change_xattr(ctx, *row, op.name, std::nullopt);
 }
 

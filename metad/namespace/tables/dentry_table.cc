@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/namespace/tables/dentry_table.h"
 
+#include "common/base/checksum.h"
 #include "metad/namespace/tables/history.h"
 
 namespace lumeofs::metad {
+
+static RecentRows<DentryRow>::Key dentry_key(InodeId parent, std::string_view name) {
+    return {parent.value, static_cast<uint32_t>(checksum_seeded(as_view(name), 0))};
+}
 
 DentryTable::DentryTable(Db& db, History& history)
     : history_(history),
@@ -21,7 +26,10 @@ DentryTable::DentryTable(Db& db, History& history)
       page_plus_(db,
                  "SELECT d.parent, d.name, d.ino, d.type, d.cookie, i.* FROM dentry d"
                  " JOIN inode i ON i.ino=d.ino WHERE d.parent=?1 AND d.cookie>?2"
-                 " ORDER BY d.cookie LIMIT ?3") {}
+                 " ORDER BY d.cookie LIMIT ?3"),
+      touch_inode_(db, "SELECT 1 FROM inode WHERE ino=?1"),
+      db_(db),
+      recent_(db) {}
 
 DentryRow DentryTable::read(const Statement::Cursor& cursor) {
     DentryRow row;
@@ -34,19 +42,28 @@ DentryRow DentryTable::read(const Statement::Cursor& cursor) {
 }
 
 std::optional<DentryRow> DentryTable::load(InodeId parent, std::string_view name) {
-    Statement::Cursor cursor = select_.start(parent, name);
-    if (!cursor.next()) return std::nullopt;
-    return read(cursor);
+    const auto key = dentry_key(parent, name);
+    if (const DentryRow* other = recent_.find(key); other && other->name != name)
+        recent_.forget(key);
+    std::optional<DentryRow> row = recent_.load(key, [&] {
+        Statement::Cursor cursor = select_.start(parent, name);
+        return cursor.next() ? read(cursor) : DentryRow{parent, std::string(name), {}};
+    });
+    if (!row->ino) row.reset();
+    return row;
 }
 void DentryTable::insert(const DentryRow& row) {
+    recent_.forget(dentry_key(row.parent, row.name));
     insert_.run(row.parent, row.name, row.ino, row.type, row.cookie, history_.stamp());
 }
 void DentryTable::update(const DentryRow& row) {
+    recent_.forget(dentry_key(row.parent, row.name));
     history_.keep_dentry(row.parent, row.name);
     update_.run(row.parent, row.name, row.ino, row.type, history_.stamp());
 }
 void DentryTable::remove(InodeId parent, std::string_view name) {
     history_.keep_dentry(parent, name);
+    recent_.forget(dentry_key(parent, name));
     delete_.run(parent, name);
 }
 
@@ -72,6 +89,12 @@ std::vector<DentryTable::Entry> DentryTable::page(InodeId parent,
         if (plus) entry.inode = InodeTable::read(cursor, 5);
         found.push_back(std::move(entry));
     }
+    if (!plus || !db_.is_void()) return found;
+    // The join has stopped at its first missing page. Find the next ones, to load them in parallel.
+    const uint64_t reached = found.empty() ? after_cookie : found.back().dentry.cookie;
+    const uint32_t left = limit - static_cast<uint32_t>(found.size());
+    for (Statement::Cursor rest = page_.start(parent, reached, left); rest.next();)
+        touch_inode_.run(rest.id<InodeId>(2));
     return found;
 }
 
@@ -85,7 +108,22 @@ XattrTable::XattrTable(Db& db, History& history)
       names_(db, "SELECT name FROM xattr WHERE ino=?1 ORDER BY name LIMIT ?2"),
       total_(db,
              "SELECT sum(length(name) + length(value)), sum(length(name) + 1) FROM xattr WHERE "
-             "ino=?1") {}
+             "ino=?1"),
+      all_(db, "SELECT name, value FROM xattr WHERE ino=?1 ORDER BY name"),
+      summaries_(db) {}
+
+XattrSet XattrTable::summary(InodeId ino) {
+    return *summaries_.load({ino.value}, [&] {
+        XattrSet set = XattrSet::none();
+        for (Statement::Cursor row = all_.start(ino); set.is_complete() && row.next();)
+            set = set.with(row.text(0), row.blob(1));
+        if (set.is_complete()) return set;
+        for (const std::string_view name : {kAclName, kDefaultAclName}) {
+            if (const std::optional<Bytes> acl = load(ino, name)) set = set.with(name, View(*acl));
+        }
+        return set;
+    });
+}
 
 std::optional<Bytes> XattrTable::load(InodeId ino, std::string_view name) {
     Statement::Cursor cursor = select_.start(ino, name);
@@ -96,10 +134,12 @@ std::optional<Bytes> XattrTable::load(InodeId ino, std::string_view name) {
 void XattrTable::save(InodeId ino, std::string_view name, View value) {
     history_.keep_xattr(ino, name);
     replace_.run(ino, name, value, history_.stamp());
+    summaries_.forget({ino.value});
 }
 void XattrTable::remove(InodeId ino, std::string_view name) {
     history_.keep_xattr(ino, name);
     delete_.run(ino, name);
+    summaries_.forget({ino.value});
 }
 
 std::vector<std::string> XattrTable::names(InodeId ino, uint32_t limit) {

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/xattr_set.h"
 #include "metad/namespace/tables/inode_table.h"
 
 namespace lumeofs::metad {
@@ -60,6 +61,9 @@ private:
     Statement place_;
     Statement page_;
     Statement page_plus_;
+    Statement touch_inode_;
+    const Db& db_;
+    RecentRows<DentryRow> recent_;  // by a hash of the name; inode 0: there is no such name
 };
 
 class XattrTable {
@@ -77,6 +81,7 @@ public:
         uint64_t listed = 0;  // by listxattr(2)
     };
     Size size(InodeId ino);
+    XattrSet summary(InodeId ino);
 
 private:
     History& history_;
@@ -85,6 +90,8 @@ private:
     Statement delete_;
     Statement names_;
     Statement total_;
+    Statement all_;
+    RecentRows<XattrSet> summaries_;
 };
 
 }  // namespace lumeofs::metad

@@ -3,6 +3,7 @@
 
 #include <sys/stat.h>
 
+#include "metad/namespace/tables/dentry_table.h"
 #include "metad/namespace/tables/history.h"
 #include "metad/namespace/tables/tree_table.h"
 
@@ -12,9 +13,10 @@ bool InodeRow::is_dir() const { return S_ISDIR(mode); }
 bool InodeRow::is_regular() const { return S_ISREG(mode); }
 bool InodeRow::is_symlink() const { return S_ISLNK(mode); }
 
-InodeTable::InodeTable(Db& db, History& history, TreeTable& tree)
+InodeTable::InodeTable(Db& db, History& history, TreeTable& tree, XattrTable& xattrs)
     : history_(history),
       tree_(tree),
+      xattrs_(xattrs),
       select_(db, "SELECT * FROM inode WHERE ino=?1"),
       insert_(db,
               "INSERT INTO inode VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13,?14,?15,"
@@ -26,8 +28,8 @@ InodeTable::InodeTable(Db& db, History& history, TreeTable& tree)
               " taken=?19, flags=?20, blocks=?21, born=?22 WHERE ino=?1"),
       touch_(db, "UPDATE inode SET atime=?2, born=?3 WHERE ino=?1"),
       take_(db, "UPDATE inode SET taken=?2 WHERE ino=?1"),
-      acl_(db, "SELECT value FROM xattr WHERE ino=?1 AND name=?2"),
-      delete_(db, "DELETE FROM inode WHERE ino=?1") {}
+      delete_(db, "DELETE FROM inode WHERE ino=?1"),
+      recent_(db) {}
 
 InodeRow InodeTable::read(const Statement::Cursor& cursor, int first) {
     InodeRow row;
@@ -70,8 +72,7 @@ std::optional<InodeRow> InodeTable::load(InodeId ino) {
     std::optional<InodeRow> row = load_any(ino);
     if (row && row->has(InodeFlags::kTrashed)) return std::nullopt;
     if (!row || !row->has(InodeFlags::kAcl)) return row;
-    if (Statement::Cursor acl = acl_.start(ino, kAclName); acl.next())
-        row->acl = Acl::parse(acl.blob(0));
+    row->acl = Acl::parse(xattrs_.summary(ino).find(kAclName).value_or(View()));
     return row;
 }
 
@@ -202,7 +203,8 @@ GrowerTable::GrowerTable(Db& db)
                " moving_out=?3"),
       delete_(db, "DELETE FROM grower WHERE ino=?1"),
       page_(db, "SELECT ino, session, moving_out FROM grower WHERE ino>?1 ORDER BY ino LIMIT ?2"),
-      of_session_(db, "SELECT ino FROM grower WHERE session=?1 AND ino>?2 ORDER BY ino LIMIT ?3") {}
+      of_session_(db, "SELECT ino FROM grower WHERE session=?1 AND ino>?2 ORDER BY ino LIMIT ?3"),
+      recent_(db) {}
 
 namespace {
 GrowerRow read_grower(const Statement::Cursor& cursor) {

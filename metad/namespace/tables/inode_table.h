@@ -18,6 +18,7 @@ namespace lumeofs::metad {
 
 class History;
 class TreeTable;
+class XattrTable;
 
 struct InodeRow {
     InodeId ino;
@@ -70,7 +71,7 @@ public:
         " truncate_generation INTEGER, is_inline INTEGER, parent INTEGER, last_cookie INTEGER,"
         " chunks INTEGER, dead_ranges INTEGER, taken INTEGER, flags INTEGER, blocks INTEGER,"
         " born INTEGER)";
-    InodeTable(Db& db, History& history, TreeTable& tree);
+    InodeTable(Db& db, History& history, TreeTable& tree, XattrTable& xattrs);
     std::optional<InodeRow> load(InodeId ino);
     // Also one that only the trash has. Without its ACL.
     std::optional<InodeRow> load_any(InodeId ino);
@@ -88,13 +89,13 @@ private:
 
     History& history_;
     TreeTable& tree_;
+    XattrTable& xattrs_;
     uint64_t shape_ = 0;
     Statement select_;
     Statement insert_;
     Statement update_;
     Statement touch_;
     Statement take_;
-    Statement acl_;
     Statement delete_;
     RecentRows<InodeRow> recent_;  // without their ACLs
 };

@@ -15,6 +15,7 @@
 #include "metad/namespace/tables/directive_table.h"
 #include "metad/namespace/tables/history.h"
 #include "metad/namespace/tables/inode_range_table.h"
+#include "metad/namespace/tables/loan_table.h"
 #include "metad/namespace/tables/moment.h"
 #include "metad/namespace/tables/quota_watch.h"
 #include "metad/namespace/tables/rule_table.h"
@@ -135,6 +136,7 @@ inline constexpr TableOrder kLateOrder[] = {
     {"chunk_user", "chunk, ino, idx"},
     {"orphan_holder", "ino, session"},
     {"orphan_quota", "ino, level"},
+    {"quota_loan", "session, account"},
     {"young_trash", "entry"},
 };
 
@@ -149,7 +151,7 @@ struct Tables {
           tree(db, inodes, holds),
           rules(db, inodes),
           trash(db, late),
-          inodes(db, history, tree),
+          inodes(db, history, tree, xattrs),
           inline_data(db, history),
           orphans(db),
           growers(db),
@@ -175,6 +177,17 @@ struct Tables {
     uint64_t changes() const { return db.changes() - history.changes() - late.changes(); }
     void write_memory();  // the state row and the sums, before a commit
 
+    // A void attempt (db.h) must leave no trace. A table that keeps anything in memory, other than
+    // in RecentRows, needs a line in one of these functions.
+    struct Memory {
+        State state;
+        TreeTable::Unwritten tree;
+        bool has_late_tables = false;
+    };
+    Memory memory() const { return {state, tree.unwritten(), late.exist()}; }
+    void restore(const Memory& earlier);  // after a rollback to that moment
+    void forget_derived();                // after reads that have missed rows
+
     Db& db;
     State state;
     std::vector<std::string> complaints;  // since the start, not too many
@@ -183,6 +196,7 @@ struct Tables {
     LateTables late{db};
     ChunkUserTable chunk_users{late};
     HoldTable holds{late};
+    LoanTable loans{late};
     StateTable state_row;
     SnapshotTable snapshots;
     History history;

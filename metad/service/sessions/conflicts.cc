@@ -23,7 +23,7 @@ constexpr size_t kMarkedPerCommand = 100;
 
 bool changed_since(const wire::AttrT& attr, const wire::LoggedOpT& logged) {
     if (attr.ctime_ns - kOwnChangeMargin <= logged.time_ns) return false;
-    if (!S_ISDIR(attr.mode) || logged.op.AsSetXattr()) return true;
+    if (!S_ISDIR(attr.mode) || logged.op.AsSetXattr() || logged.op.AsRemoveXattr()) return true;
     // The entries of a directory are compared by name, and its times protect nothing.
     using Bits = wire::SetAttrBits;
     const auto* set = logged.op.AsSetAttr();
