@@ -304,7 +304,6 @@ void RaftDriver::on_tick(bool beat) {
     if (raft_.leads() && raft_.lacks_state()) {
         ignore(transfer_leadership({}), "tried again with the next tick");
     }
-    storage_->log->prepare_spare(4u << 20);  // 80 MiB/s: ahead of what one node commits
     changes_.introduce(links_);
     changes_.answer_readmissions();
     changes_.record_addresses(links_, options_.address);

@@ -151,7 +151,13 @@ Status LogStore::end_batch(BatchHeader header) {
     const uint64_t bytes = header.disk_bytes();
     std::memset(batch + used, 0, bytes - used);
     seal_batch(&header, options_.log_id, segment.header.number, batch);
-    LFS_TRY(poison(segment.file->write_at(write_offset_, {batch, bytes})));
+    std::vector<View> parts{View(batch, bytes)};
+    const Buffer zeros =
+        header.kind == BatchKind::entries
+            ? segment.zero_ahead.padding(write_offset_, bytes, segment.header.segment_bytes)
+            : Buffer();
+    if (!zeros.empty()) parts.push_back(zeros.view());
+    LFS_TRY(poison(segment.file->write_vector_at(write_offset_, parts)));
     if (options_.shared) options_.shared->add(last_segment(), write_offset_, {batch, used});
     if (header.kind == BatchKind::entries) {
         refs_.push_back(
@@ -266,6 +272,7 @@ Status LogStore::start_segment() {
     Result<std::unique_ptr<File>> file = take_spare(&name);
     if (!file) return poison(file.status());
     segment.file = std::move(*file);
+    if (name == kSpare) segment.zero_ahead = ZeroAhead(options_.segment_bytes);
     Buffer block = Buffer::allocate(kLogAlignment);
     encode_segment_header(segment.header, options_.log_id, block.mutable_data());
     LFS_TRY(poison(segment.file->write_at(0, block.view())));
@@ -277,11 +284,10 @@ Status LogStore::start_segment() {
     segments_.emplace(segment.header.number, std::move(segment));
     write_offset_ = kLogAlignment;
     spare_ready_ = false;
-    spare_refused_ = false;
     return Status();
 }
 
-// A file of the size of a segment: the recycled or prepared one, else a fresh one.
+// A file of the size of a segment: the recycled one, else a fresh one.
 Result<std::unique_ptr<File>> LogStore::take_spare(std::string* name) {
     if (spare_ready_) {
         LFS_ASSIGN(auto file, fs_.open(path(kSpare), {.direct = true}));
@@ -291,42 +297,11 @@ Result<std::unique_ptr<File>> LogStore::take_spare(std::string* name) {
             return file;
         }
     }
-    spare_.reset();
     LFS_ASSIGN(auto file,
                fs_.open(path(kSpareInWork), {.create = true, .truncate = true, .direct = true}));
     LFS_TRY(file->allocate(0, options_.segment_bytes));
     *name = kSpareInWork;
     return file;
-}
-
-void LogStore::prepare_spare(uint64_t bytes) {
-    if (spare_ready_ || spare_refused_ || !failure_.is_ok()) return;
-    if (write_offset_ < options_.segment_bytes / 2) return;  // early enough when half full
-    const auto step = [&]() -> Status {
-        if (!spare_) {
-            LFS_ASSIGN(
-                spare_,
-                fs_.open(path(kSpareInWork), {.create = true, .truncate = true, .direct = true}));
-            spare_done_ = 0;
-            return spare_->allocate(0, options_.segment_bytes);
-        }
-        const uint64_t size = std::min(log_aligned(bytes), options_.segment_bytes - spare_done_);
-        Buffer zeros = Buffer::allocate(size);
-        std::memset(zeros.mutable_data(), 0, size);
-        LFS_TRY(spare_->write_at(spare_done_, zeros.view()));
-        spare_done_ += size;
-        if (spare_done_ < options_.segment_bytes) return Status();
-        LFS_TRY(spare_->sync());
-        spare_.reset();
-        LFS_TRY(fs_.rename(path(kSpareInWork), path(kSpare)));
-        spare_ready_ = true;
-        return Status();
-    };
-    if (Status status = step(); !status.is_ok()) {
-        LFS_LOG(warn, "no spare Raft log segment: {}", status.to_string());
-        spare_.reset();
-        spare_refused_ = true;
-    }
 }
 
 Status LogStore::put_floor(const raft::SnapshotDescriptor& floor, bool reset) {

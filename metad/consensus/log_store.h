@@ -22,6 +22,7 @@
 #include "common/base/lifetime.h"
 #include "common/base/limits.h"
 #include "common/env/file_system.h"
+#include "common/env/zero_ahead.h"
 #include "metad/consensus/log_format.h"
 #include "metad/consensus/shared_log.h"
 #include "metad/raft/log_view.h"
@@ -76,10 +77,6 @@ public:
                                                   LogIndex last,
                                                   uint64_t bytes_max) override;
 
-    // Zeroes `bytes` more of the next segment, so that a full one is replaced without waiting. To
-    // be called now and then from idle moments. Trouble with it is harmless: the spare is given up.
-    void prepare_spare(uint64_t bytes);
-
     const raft::SnapshotDescriptor& floor() const { return floor_; }
     LogIndex last() const { return last_; }
     // Bytes on disk of the batches that are still needed.
@@ -99,6 +96,7 @@ private:
         std::unique_ptr<File> file;
         std::string path;
         SegmentHeader header;
+        ZeroAhead zero_ahead = ZeroAhead();
     };
     // The place of entries [first, first+count); `count` shrinks when the end is replaced.
     struct BatchRef {
@@ -157,11 +155,8 @@ private:
     std::shared_ptr<File> synced_file_;  // DIR.synced
     uint64_t sync_count_ = 0;
     Nanos next_slow_report_ = 0;
-    Buffer scratch_;               // one batch; reused
-    std::unique_ptr<File> spare_;  // being zeroed, under kSpareInWork
-    uint64_t spare_done_ = 0;
+    Buffer scratch_;  // one batch; reused
     bool spare_ready_ = false;
-    bool spare_refused_ = false;
     Status failure_;
 };
 

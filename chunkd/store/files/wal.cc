@@ -97,6 +97,7 @@ Result<size_t> Wal::make_slot(bool fill) {
     if (filled.code() == Errc::nospc) LFS_TRY(fs_.remove(slot_path(slot)));
     LFS_TRY(filled);
     LFS_TRY(fs_.sync_dir(dir_));
+    if (!fill) made.zero_ahead = ZeroAhead();
     slots_.push_back(std::move(made));
     return slot;
 }
@@ -289,6 +290,8 @@ Result<WalPlace> Wal::append(View records,
     std::vector<Buffer> parts{header};
     parts.insert(parts.end(), images.begin(), images.end());
     Slot& slot = slots_[head_.place.slot];
+    Buffer zeros = slot.zero_ahead.padding(head_.place.offset, front + image_bytes, segment_size_);
+    if (!zeros.empty()) parts.push_back(std::move(zeros));
     LFS_TRY(slot.file->write_buffers(head_.place.offset, parts));
     unsynced_slots_.insert(head_.place.slot);
     slot.last_number = head_.number;

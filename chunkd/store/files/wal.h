@@ -15,6 +15,7 @@
 #include "common/base/bytes.h"
 #include "common/base/result.h"
 #include "common/env/queued_files.h"
+#include "common/env/zero_ahead.h"
 
 namespace lumeofs::store {
 
@@ -80,6 +81,7 @@ private:
         bool live = false;
         uint64_t last_number = 0;  // of the batches in it
         uint32_t live_from = 0;    // what stands before it was cut
+        ZeroAhead zero_ahead = ZeroAhead(UINT64_MAX);
     };
 
     std::string slot_path(size_t slot) const;

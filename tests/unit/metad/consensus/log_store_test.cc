@@ -144,7 +144,6 @@ struct Workload {
                 LFS_TRY(cut());
             }
             if (prng.chance(1, 40)) LFS_TRY(reset());
-            if (prng.chance(1, 4)) log->prepare_spare(16 * 1024);
         }
         return sync();
     }
@@ -300,6 +299,18 @@ TEST_CASE("segments are recycled and one sync covers a batch of writes") {
     REQUIRE(work.log->sync().is_ok());
     REQUIRE(work.log->sync().is_ok());  // nothing new: no second one
     CHECK(disk.syncs() - before <= 2);  // two if a segment began
+}
+
+TEST_CASE("a small batch zeroes the blocks ahead in a new segment, once") {
+    sim::SimDisk disk;
+    auto log = std::move(*create_log(disk));
+    const std::string segment = disk.files(".seg").front();
+    for (const uint64_t index : {1U, 2U}) {
+        REQUIRE(disk.spoil(segment, kSegment - 1));  // until it is written
+        REQUIRE(log->write({}, {entry(index, 1, 10)}).is_ok());
+        CHECK(read_file(disk, segment, kSegment).is_ok() == (index == 1));
+    }
+    CHECK(disk.size_of(segment) == kSegment);
 }
 
 TEST_CASE("a failed write or sync is final") {

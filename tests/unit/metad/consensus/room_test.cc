@@ -34,7 +34,6 @@ struct Full {
         entry.kind = raft::EntryKind::command;
         entry.payload = std::make_shared<const Bytes>(Bytes(3000, 7));
         LFS_TRY(log->write({}, {entry}));
-        log->prepare_spare(kLargeSegment / 4);
         return log->sync();
     }
 
