@@ -50,7 +50,8 @@ struct Trace : StoreFixture {
         }
     }
     void check() {
-        for (const auto& [id, bytes] : known) {
+        for (const auto& [number, bytes] : known) {
+            const uint64_t id = number;
             CAPTURE(id);
             const auto got = get(ChunkId{id}, 0, kEnd);
             INFO(to_status(got).to_string());

@@ -59,8 +59,9 @@ TEST_CASE("an error while writing home or checkpointing takes the disk out too")
         {sim::DiskOp::write, "/wal/"},
         {sim::DiskOp::write, "/index/"},
         {sim::DiskOp::sync, "/index/"}};
-    for (const auto& [op, path] : faults) {
-        CAPTURE(path);
+    for (const auto& fault : faults) {
+        const auto& [op, path] = fault;
+        CAPTURE(fault.second);
         StoreFixture f;
         REQUIRE(f.open().is_ok());
         REQUIRE(f.create(kA).is_ok());
