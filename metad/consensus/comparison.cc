@@ -60,6 +60,18 @@ void Comparison::compare(const raft::Entry& entry) {
     found_ = {entry.index, compared->digest};
     place_ = place;
     next_ = std::move(compared->next);
+    if (!next_.empty()) preload_next();
+}
+
+// A step cannot wait for the disk without holding up the log, so the pause before it is used.
+void Comparison::preload_next() {
+    loading_.restart();
+    const auto loaded = loading_.guard([this, began = loop_.now()] {
+        loading_.end();
+        took_ += loop_.now() - began;
+        asked_at_ = loop_.now();  // the other metads may need longer
+    });
+    if (raft_.state().preload_comparison(next_, loaded)) loading_.end();
 }
 
 void Comparison::check(const Finding& right) {
@@ -78,7 +90,13 @@ void Comparison::tick(bool ready, size_t groups) {
         return;
     }
     count();
-    if (state_is_wrong() || now - asked_at_ < pause(groups)) return;
+    if (state_is_wrong() || loading_.is_active() || now - asked_at_ < pause(groups)) return;
+    if (next_.empty()) {  // no step has loaded the first rows of a round
+        loading_.restart();
+        if (!raft_.state().preload_comparison({}, loading_.guard([this] { loading_.end(); })))
+            return;
+        loading_.end();
+    }
     asked_at_ = now;
     is_pending_ = true;
     // The same place once more if there was no majority yet.

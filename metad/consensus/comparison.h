@@ -78,6 +78,7 @@ public:
 private:
     Findings findings() const;  // of the voters that answer
     void count();
+    void preload_next();
     Nanos pause(size_t groups) const;
     void found_wrong();
 
@@ -94,7 +95,8 @@ private:
     Nanos wrong_since_ = -1;   // this metad's state is not that of a majority
     bool is_pending_ = false;  // a step is proposed but not applied
     bool doubt_ = false;
-    std::set<NodeId> others_wrong_;  // whose state does not agree, until it was mended
+    Lifetime loading_ = Lifetime::inactive();  // the rows of the next step come from the disk
+    std::set<NodeId> others_wrong_;            // whose state does not agree, until it was mended
 };
 
 }  // namespace lumeofs::consensus

@@ -96,6 +96,7 @@ void DurableRaft::end() {
     after_persist_.clear();
     syncing_.reset();
     commits_.clear();
+    loading_.end();
     install_.reset();
 }
 
@@ -181,26 +182,36 @@ Status DurableRaft::write_all(const std::vector<Write>& writes) {
 }
 
 void DurableRaft::apply() {
-    if (commits_.empty()) return;
+    if (commits_.empty() || (loading_.is_active() && !install_)) return;
     // A comparison is of the state as it is at its index: what follows waits for the next turn.
     auto end = std::find_if(commits_.begin(), commits_.end(), [](const raft::Entry& entry) {
         return entry.kind == raft::EntryKind::compare;
     });
     if (end != commits_.end()) ++end;
+    std::vector<View> commands;
+    commands.reserve(static_cast<size_t>(end - commits_.begin()));
+    for (auto entry = commits_.begin(); entry != end; ++entry) {
+        const bool command = entry->kind == raft::EntryKind::command && entry->payload;
+        commands.push_back(command ? View(*entry->payload) : View());
+    }
+    const LogIndex first = commits_.front().index;
+    LFS_ASSERT(first == state_.applied() + 1);
+    loading_.restart();
+    const auto resume = loading_.guard([this] {
+        loading_.end();
+        events_.may_write();
+    });
+    // The core expects a snapshot to be installed before its next message.
+    Result<std::vector<Bytes>> replies =
+        install_ ? state_.apply(first, commands) : state_.try_apply(first, commands, resume);
+    if (!replies) return fail(replies.status().with_context("applying the log"));
+    if (replies->empty()) return;
+    loading_.end();
+    LFS_ASSERT(replies->size() <= commits_.size());
+    end = commits_.begin() + static_cast<std::ptrdiff_t>(replies->size());
     const std::vector<raft::Entry> batch(std::make_move_iterator(commits_.begin()),
                                          std::make_move_iterator(end));
     commits_.erase(commits_.begin(), end);
-    std::vector<View> commands;
-    commands.reserve(batch.size());
-    for (const raft::Entry& entry : batch) {
-        const bool command = entry.kind == raft::EntryKind::command && entry.payload;
-        commands.push_back(command ? View(*entry.payload) : View());
-    }
-    const LogIndex first = batch.front().index;
-    LFS_ASSERT(first == state_.applied() + 1);
-    Result<std::vector<Bytes>> replies = state_.apply(first, commands);
-    if (!replies) return fail(replies.status().with_context("applying the log"));
-    LFS_ASSERT(replies->size() == batch.size());
     step(raft::Applied{batch.back().index});
     events_.applied(batch, std::move(*replies));
 }

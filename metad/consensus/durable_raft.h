@@ -21,6 +21,7 @@
 #include <optional>
 #include <vector>
 
+#include "common/base/lifetime.h"
 #include "common/base/prng.h"
 #include "metad/consensus/storage.h"
 #include "metad/raft/raft_node.h"
@@ -35,7 +36,7 @@ public:
         std::function<void(raft::Update&)> stepped;
         std::function<void(const std::vector<raft::Entry>&, std::vector<Bytes> replies)> applied;
         std::function<void(const Status&)> failed;
-        std::function<void()> may_write;  // the disk is free for the writes that have gathered
+        std::function<void()> may_write;  // writes or commits need not wait for the disk any more
     };
 
     // Without the members of `core` that the disk knows.
@@ -58,7 +59,9 @@ public:
     // The state is not that of the others: the next start takes theirs.
     void give_up_state(const Status& why);
 
-    bool has_orders() const { return !commits_.empty() || install_; }  // besides writes
+    bool has_orders() const {  // besides writes
+        return (!commits_.empty() && !loading_.is_active()) || install_;
+    }
     bool is_syncing() const { return syncing_ != nullptr; }
     LogIndex stable() const { return stable_.value_or(storage_.log->last()); }
     // The first half of persist(), without a sync.
@@ -109,6 +112,7 @@ private:
     std::optional<LogIndex> stable_;  // while the log has entries that are not durable
     bool awaits_disk_ = false;
     std::deque<raft::Entry> commits_;
+    Lifetime loading_ = Lifetime::inactive();  // the state reads pages for the first of commits_
     std::optional<raft::SnapshotDescriptor> install_;
     LogIndex contradicted_;  // a committed entry in whose place the leader seems to have another
     uint32_t contradictions_ = 0;  // of that entry, without a commit in between

@@ -44,6 +44,13 @@ public:
     // first entry of a term, a membership change) only moves the index; its reply is empty.
     // A failed Status is final: the process must stop (an entry is never skipped on one node).
     virtual Result<std::vector<Bytes>> apply(LogIndex first, const std::vector<View>& commands) = 0;
+    // The same without waiting for the disk: applies the first commands, as many as it has replies.
+    // If there are none, it calls `resume` as a later task, when another call will make progress.
+    virtual Result<std::vector<Bytes>> try_apply(LogIndex first,
+                                                 const std::vector<View>& commands,
+                                                 const std::function<void()>& /*resume*/) {
+        return apply(first, commands);
+    }
     // Makes what is applied now durable in the main database file, beside the loop if that takes
     // long. Then `done` gets the index up to which all is there: the log may be cut up to it, never
     // further [12]. `done` may come from inside the call, and never if this object goes before.
@@ -61,6 +68,10 @@ public:
     // Of a bounded number of rows from `place` on; empty = from the beginning. Equal states give
     // equal answers at the same applied index.
     virtual Result<Compared> compare(View place) = 0;
+    // True: compare(place) would not wait for the disk. Otherwise `done` follows when that is so.
+    virtual bool preload_comparison(View /*place*/, const std::function<void()>& /*done*/) {
+        return true;
+    }
     // Of what compare() reads, and how: only where this is equal do its answers say anything.
     virtual uint64_t comparison_revision() const = 0;
     // The state is not what the others have: it must never be used again. The process ends, maybe
