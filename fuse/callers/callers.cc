@@ -141,6 +141,7 @@ SystemCall call_of(pid_t pid) {
         if (line.peek() == 'r') continue;
         if (!(line >> call.number)) return {};
         for (uint64_t& argument : call.arguments) line >> std::hex >> argument;
+        line >> call.stack_pointer;
         break;
     }
     return call;
@@ -246,6 +247,21 @@ bool passes_through(const SystemCall& call) {
 #endif
     if (call.number == SYS_openat) return opens_file(call.arguments[2]);
     return std::ranges::count(kPassing, call.number) > 0;
+}
+
+bool needs_only_permissions(const SystemCall& call) {
+    // clang-format off
+    constexpr long kPathCalls[] = {
+        SYS_openat, SYS_openat2, SYS_mkdirat, SYS_mknodat, SYS_unlinkat, SYS_linkat, SYS_symlinkat,
+#ifdef SYS_open
+        SYS_open, SYS_creat, SYS_mkdir, SYS_unlink, SYS_link, SYS_symlink,
+#endif
+    };
+    // clang-format on
+    // A 32-bit program numbers its calls differently. A worker of io_uring has no stack of its own
+    // in user space, and shows the call during which it was created.
+    if (call.stack_pointer <= UINT32_MAX) return false;
+    return is_renaming(call) || std::ranges::count(kPathCalls, call.number) > 0;
 }
 
 bool lacks_fsetid(pid_t pid) {

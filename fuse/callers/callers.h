@@ -46,7 +46,8 @@ bool has_open(pid_t pid, dev_t device, uint64_t ino);
 bool waits_as_process(pid_t pid);
 struct SystemCall {
     long number = -1;  // if it cannot be known
-    uint64_t arguments[3] = {};
+    uint64_t arguments[6] = {};
+    uint64_t stack_pointer = 0;
 };
 SystemCall call_of(pid_t pid);  // it waits until the thread sleeps: see thread_inspector.h
 // Does it change the data of a file? False if it is not known.
@@ -54,6 +55,8 @@ bool changes_data(const SystemCall& call);
 bool is_renaming(const SystemCall& call);  // likewise
 // Does it keep no directory, unlike chdir or opendir? Likewise.
 bool passes_through(const SystemCall& call);
+// Does it use the attributes of directories only to check permissions? Likewise.
+bool needs_only_permissions(const SystemCall& call);
 bool lacks_fsetid(pid_t pid);                 // the capability; true if it cannot be known
 bool has_group(pid_t pid, gid_t group);       // primary or supplementary
 client::ThreadState thread_state(pid_t pid);  // it may block: see thread_inspector.h

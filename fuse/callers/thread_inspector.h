@@ -9,6 +9,7 @@
 
 #include "common/env/side_threads.h"
 #include "fuse/callers/callers.h"
+#include "fuse/callers/inspection_choice.h"
 
 namespace lumeofs::fusefs {
 
@@ -22,6 +23,7 @@ public:
     void find_call(pid_t thread, const std::function<void(SystemCall)>& done) {
         client::is_unidentified(thread) ? done({}) : inspect(call_of, thread, done);
     }
+    InspectionChoice& choice() { return choice_; }
 
 private:
     template <typename T>
@@ -35,6 +37,7 @@ private:
                               });
     }
 
+    InspectionChoice choice_;
     SideThreads threads_;
     std::list<std::unique_ptr<SideJob>> jobs_;
 };

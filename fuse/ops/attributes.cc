@@ -43,7 +43,7 @@ void get_attributes(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
     const client::HandleId handle = info ? info->fh : 0;
     s.run_at(req, "getattr", {ino}, [=, &s](RequestPtr r) {
         s.after_first_try(r, {s.node(ino), ""}, [=, &s] {
-            s.vfs().getattr(r->caller(), s.inode(ino), handle, [=, &s](Result<client::Attr> attr) {
+            s.getattr(r, s.inode(ino), handle, [=, &s](Result<client::Attr> attr) {
                 if (attr && KnownNodes::is_stand_in(s.node(ino))) attr->attr_time = 0;
                 s.note_attributes(s.node(ino), attr);
                 done_with_attr(r, s.inode(ino), true)(attr);

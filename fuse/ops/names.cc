@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "client/base/view_numbers.h"
+#include "client/mount.h"
 #include "fuse/callers/callers.h"
 #include "fuse/ops/ops.h"
 
@@ -110,6 +111,8 @@ void look_up_name(const RequestPtr& request, const Place& place) {
     // The leader checks the way into a snapshot, which the kernel does not see.
     const InodeId parent = s.known_nodes().inode_of(place.parent);
     const bool is_view = client::ViewNumbers::is_view(parent);
+    if (const auto attr = s.vfs().parts().names.passable(request->caller(), parent, place.name))
+        return found(*attr);
     s.stale_retries().lookup(
         is_view ? with_groups(*request) : request->caller(), parent, place.name, found);
 }

@@ -9,6 +9,7 @@
 #include <future>
 #include <string>
 
+#include "client/mount.h"
 #include "common/base/assert.h"
 #include "common/base/log.h"
 #include "common/env/daemon.h"
@@ -258,6 +259,30 @@ void Session::with_call(const RequestPtr& request, Task then) {
         request->call = call;
         if (!stopping_) go_on(*request, then);
     });
+}
+
+// FUSE does not say why the kernel asks, but the caller's system call does. An answer from the
+// lease has a timeout of 0, so every stat makes a request of its own.
+void Session::getattr(const RequestPtr& request,
+                      InodeId ino,
+                      client::HandleId handle,
+                      client::Done<client::Attr> done) {
+    const auto leased = [=, this] {
+        return vfs_.parts().attributes.permissions(request->caller(), ino);
+    };
+    if (request->facts().statx || !leased())
+        return vfs_.getattr(request->caller(), ino, handle, std::move(done));
+    const bool inspects = inspector_->choice().next_inspects();
+    const auto timed = [=, this, began = loop_.now()](const Result<client::Attr>& attr) {
+        if (!stopping_) inspector_->choice().record(inspects, loop_.now() - began);
+        done(attr);
+    };
+    const Task answer = [=, this] {
+        const bool suffices = request->call && needs_only_permissions(*request->call);
+        const std::optional<client::Attr> attr = suffices ? leased() : std::nullopt;
+        attr ? timed(*attr) : vfs_.getattr(request->caller(), ino, handle, timed);
+    };
+    inspects ? with_call(request, answer) : answer();
 }
 
 // umount(8) looks at the root of the mount before it unmounts, and goes on if it cannot. Without a

@@ -12,6 +12,7 @@
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
 #include "metad/namespace/records/write_fence.h"
+#include "metad/service/leader/preload.h"
 #include "metad/service/mirror_service.h"
 #include "metad/service/namespace_mutation.h"
 #include "metad/service/sessions/conflicts.h"
@@ -156,6 +157,9 @@ void NamespaceService::restart(const RunningPtr& run) {
         case RestartAfter::data_settled:
             return sessions_.fencing().when_data_settled(run->unsettled, again);
         case RestartAfter::gate: return sessions_.gates().wait(run->gate, again);
+        case RestartAfter::loans:
+            sessions_.gates().open(run->gate);
+            return sessions_.loans().recall(InodeId{run->reply.read()->lent_account}, again);
         case RestartAfter::mirror_cut:
             sessions_.gates().open(run->gate);
             if (!sessions_.hold_back().defers(again)) again();
@@ -188,6 +192,10 @@ std::optional<MutationPhase> NamespaceService::check_slot(const RunningPtr& run)
 }
 
 MutationPhase NamespaceService::admit(const RunningPtr& run) {
+    const std::shared_ptr<const wire::MutationT> request(run, &run->mutation);
+    if (!std::exchange(run->is_preloaded, true) &&
+        !preload(leader_, request, resume_at(run, Phase::admit)))
+        return Phase::suspended;
     if (const auto next = run->own ? std::nullopt : check_slot(run)) return *next;
     const wire::MutationT& mutation = run->mutation;
     if (mutation.batch && !run->replays) return Phase::propose;
@@ -274,6 +282,7 @@ void NamespaceService::claim_next(const RunningPtr& run) {
 void NamespaceService::recall_readers(const RunningPtr& run) {
     run->readers_blocked = true;
     for (InodeId ino : run->touched) leader_.readers.block(ino);
+    for (InodeId ino : run->targets) leader_.readers.block(wire::permission_lease_of(ino));
     run->recalling = 1;  // this very function
     const std::function<void()> recalled = leader_.guarded([this, run] {
         if (--run->recalling == 0) advance(run, Phase::validate);
@@ -281,6 +290,12 @@ void NamespaceService::recall_readers(const RunningPtr& run) {
     for (InodeId ino : run->touched) {
         ++run->recalling;
         leader_.readers.recall_others(run->session, ino, leader_.loop.now(), recalled);
+    }
+    for (InodeId ino : run->targets) {  // permission leases, including the author's
+        if (planted_bug("metad.permissions_not_recalled")) break;
+        ++run->recalling;
+        const InodeId lease = wire::permission_lease_of(ino);
+        leader_.readers.recall_others({}, lease, leader_.loop.now(), recalled);
     }
     recalled();
 }
@@ -354,7 +369,7 @@ MutationPhase NamespaceService::propose_single(const RunningPtr& run) {
     sessions_.gates().proposed(run->mutation.op);
     leader_.propose_raw(std::move(op), [this, run, opens, holds](Result<Bytes> reply) {
         for (const wire::OrphanHold& hold : holds)
-            sessions_.orphans().check_closed(SessionId{hold.session()}, InodeId{hold.ino()});
+            sessions_.orphans().check_closed(SessionId{hold.session()}, {InodeId{hold.ino()}});
         advance(run, take_reply(run, std::move(reply)));
         opening_ -= opens;
     });
@@ -375,6 +390,8 @@ MutationPhase NamespaceService::take_reply(const RunningPtr& run, Result<Bytes> 
 
 MutationPhase NamespaceService::complete_single(const RunningPtr& run) {
     const Errc code = run->reply.code();
+    if (code == Errc::recall && run->reply.read()->lent_account != 0)
+        return run->restart(RestartAfter::loans);
     // Apply found other inodes than we did: nothing happened, look again.
     if (code == Errc::recall) return Phase::restart;
     // A secondary site takes an administrator's change between two mirror snapshots.
@@ -395,6 +412,7 @@ MutationPhase NamespaceService::complete_single(const RunningPtr& run) {
     }
     add_volatile_parts(run);
     run->is_applied = code == Errc::ok;
+    if (run->is_applied && run->mutation.op.AsStartTreeJob()) on_tree_job();
     run->may_cut = print.may_cut;
     return Phase::notify;
 }
@@ -417,6 +435,7 @@ MutationPhase NamespaceService::propose_batch(const RunningPtr& run) {
     command.mutation = std::make_unique<wire::MutationT>(run->mutation);
     command.trash_ns = leader_.settings.trash;
     sessions_.directories().check(run->session, command.mutation->batch.get());
+    sessions_.loans().restrict(run->session, command.mutation->batch.get());
     command.mutation->op.Reset();
     if (run->replays) {
         command.mutation->batch->ops.front()->refused = 0;
@@ -455,6 +474,7 @@ MutationPhase NamespaceService::complete_batch(const RunningPtr& run) {
     const wire::MetaReplyT* reply = run->reply.read();
     if (LiveSession* session = leader_.sessions.active(run->session); session && reply) {
         sessions_.directories().applied(*session, *run->mutation.batch, *reply);
+        sessions_.orphans().check_removed(run->session, *run->mutation.batch);
         announce_chunks(leader_, *reply);
     }
     return Phase::notify;
@@ -511,31 +531,23 @@ void NamespaceService::add_changes(const RunningPtr& run, bool read_leases) {
         if (now) {
             if (read_leases) keep_changed(*session, *now, message);
         } else {
-            leader_.readers.give_back(run->session, ino);
             now.emplace();
             now->ino = ino.value;
         }
         message->changed.push_back(std::make_unique<wire::AttrT>(*now));
     }
+    ExportGuard guard(leader_, run->session);
+    guard.add_xattrs(message);
+    if (const InodeId ino = wire::attributes_changed_by(run->mutation.op)) {
+        const InodeId directory = leader_.state.directory_of(ino);
+        if (directory && guard.check_inside(directory).is_ok())
+            message->directory = directory.value;
+    }
     if (message->grant_number == 0) message->grant_number = ++session->grants;
-}
-
-void NamespaceService::keep_changed(LiveSession& session,
-                                    const wire::AttrT& attr,
-                                    wire::MetaReplyT* reply) {
-    if (!sessions_.directories().is_covered(session.id, InodeId{attr.ino}))
-        keep(session, InodeId{attr.ino}, attr.mode, reply);
-}
-
-// Requires: no other session's directory covers it.
-void NamespaceService::keep(LiveSession& session,
-                            InodeId ino,
-                            uint32_t mode,
-                            wire::MetaReplyT* reply) {
-    if (S_ISDIR(mode)) DirectoryNews::shown(session, ino);
-    if (!S_ISDIR(mode) && leader_.leases.written_by_other(session.id, ino)) return;
-    if (!leader_.readers.grant(session.id, ino, leader_.loop.now())) return;
-    reply->kept.push_back(ino.value);
+    // This may answer other requests, which must get later numbers (N15).
+    for (const auto& attr : message->changed) {
+        if (attr->mode == 0) leader_.readers.give_back(run->session, InodeId{attr->ino});
+    }
 }
 
 void NamespaceService::answer(const RunningPtr& run) {
@@ -571,6 +583,7 @@ void NamespaceService::unblock(const RunningPtr& run) {
     run->claimed = 0;
     if (std::exchange(run->readers_blocked, false)) {
         for (InodeId ino : run->touched) leader_.readers.unblock(ino);
+        for (InodeId ino : run->targets) leader_.readers.unblock(wire::permission_lease_of(ino));
     }
     for (size_t i = 0; i < claimed; ++i) {
         leader_.leases.unblock(run->targets[i], leader_.loop.now());

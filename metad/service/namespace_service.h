@@ -45,6 +45,8 @@ public:
     // `check` may refuse it just before the proposal, when its leases are recalled.
     void carry_out(wire::MutationOpUnion op, OwnDone done, std::function<Status()> check = {});
 
+    Task on_tree_job = [] {};  // a client has started one
+
 private:
     struct Asked;  // one query
     using RunningPtr = std::shared_ptr<RunningMutation>;
@@ -80,11 +82,12 @@ private:
 
     // namespace_queries.cc
     void query(const std::shared_ptr<Asked>& asked);
+    bool read_rows(const std::shared_ptr<Asked>& asked);
     bool waits_for_logs(const std::shared_ptr<Asked>& asked, InodeId target);
     bool is_refused(const Asked& asked);
     bool is_for_mirror(const std::shared_ptr<Asked>& asked);
     // `shown`: attributes of its target that are not committed, good for this answer; or null.
-    void answer_query(const Asked& asked, const wire::AttrT* shown);
+    void answer_query(Asked& asked, const wire::AttrT* shown);
     void send(const Asked& asked, wire::MetaReplyT reply);
     void add_room(InodeId ino, wire::StatFsInfoT* info) const;
     static void lay_over(const wire::AttrT& shown, wire::AttrT* attr);

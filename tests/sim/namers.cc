@@ -5,6 +5,7 @@
 #include <fmt/ranges.h>
 #include <sys/stat.h>
 
+#include "client/mount.h"
 #include "client/names/kernel_view.h"
 #include "common/base/log.h"
 #include "tests/sim/nester.h"
@@ -14,6 +15,7 @@ namespace {
 
 constexpr Nanos kNothingLandsAfter = 60 * kSecond;  // that a dead client has sent
 constexpr uint64_t kNamesEach = 3;                  // of a writer, in one directory
+constexpr uint64_t kStepsPerParentMode = 40;
 
 Nanos time_below(Prng& random, Nanos most) {
     return static_cast<Nanos>(random.below(static_cast<uint64_t>(most)));
@@ -111,6 +113,7 @@ private:
         if (random_.chance(1, 25)) return sync();
         const Name name = std::exchange(next_, {}).value_or(all_.any_name(client_, random_));
         const Name other = all_.any_name(client_, random_);
+        if (++steps_ % kStepsPerParentMode == 0) return set_parent_mode(name.first);
         // The kernel looks a name up before it changes it.
         kernel_.look_up(name, [=, this](const Result<InodeId>&) {
             kernel_.with_locks({name.first, other.first}, [=, this](const Task& unlock) {
@@ -196,6 +199,25 @@ private:
         const auto next = [=, this](const auto&) { kernel_.changed(ino), ended(); };
         unlock();
         vfs_.setattr({}, ino, 0, attrs, then("chmod", next));
+    }
+
+    void set_parent_mode(InodeId dir) {
+        client::SetAttrs attrs;
+        attrs.mode = static_cast<uint32_t>(random_.below(01000));
+        const auto next = [=, this](const Result<client::Attr>& now) {
+            kernel_.changed(dir);
+            for (size_t i = 0; i < all_.cluster_.clients(); ++i) {
+                client::Vfs* other = all_.cluster_.client(i).vfs.get();
+                const auto kept =
+                    other ? other->parts().attributes.permissions({}, dir) : std::nullopt;
+                // Another volume may use the same number.
+                if (kept && kept->btime_ns == now->btime_ns && kept->version < now->version &&
+                    kept->mode != now->mode)
+                    fail(fmt::format("N18: client {} keeps an old mode", i), *now);
+            }
+            go_on();
+        };
+        vfs_.setattr({}, dir, 0, attrs, then("chmod of a parent", next));
     }
 
     void link(InodeId ino, const Name& name, const Task& unlock) {
@@ -332,6 +354,7 @@ private:
     client::Vfs& vfs_;
     Prng random_;
     Timer rest_;
+    uint64_t steps_ = 0;
     std::optional<Name> next_;
     uint64_t losses_ = 0;
     Nanos newest_ = 0;  // birth that its host has seen

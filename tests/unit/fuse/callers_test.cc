@@ -3,12 +3,14 @@
 
 #include <doctest/doctest.h>
 #include <sys/inotify.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <atomic>
 #include <memory>
 
+#include "fuse/callers/inspection_choice.h"
 #include "fuse/callers/process_probe.h"
 
 namespace lumeofs::fusefs {
@@ -71,6 +73,36 @@ TEST_CASE("a probe of a process that waits for the asker is repeated") {
 TEST_CASE("only calls that are known to keep no directory pass through one") {
     CHECK_FALSE(passes_through(call_of(0)));
     CHECK_FALSE(passes_through(call_of(getpid())));  // it reads /proc
+}
+
+TEST_CASE("permissions suffice for an open, but not for a stat or an unknown call") {
+    SystemCall call = call_of(getpid());
+    for (const long number : {SYS_statx, SYS_newfstatat, SYS_fstat, SYS_io_uring_enter, -1}) {
+        call.number = number;
+        CHECK_FALSE(needs_only_permissions(call));
+    }
+    call.number = SYS_openat;
+    CHECK(needs_only_permissions(call));
+    for (const uint64_t of_worker_or_32_bits : {0U, 0xffff'd000U}) {
+        call.stack_pointer = of_worker_or_32_bits;
+        CHECK_FALSE(needs_only_permissions(call));
+    }
+}
+
+TEST_CASE("callers are inspected only while that is quicker than a request") {
+    InspectionChoice choice;
+    const auto inspections = [&](Nanos inspection, Nanos request) {
+        int count = 0;
+        for (int i = 0; i < 1000; ++i) {
+            const bool inspects = choice.next_inspects();
+            choice.record(inspects, i == 500 ? kSecond : inspects ? inspection : request);
+            count += inspects ? 1 : 0;
+        }
+        return count;
+    };
+    CHECK(inspections(200 * kMicrosecond, 10 * kMillisecond) > 900);
+    CHECK(inspections(200 * kMicrosecond, 80 * kMicrosecond) < 100);
+    CHECK(inspections(200 * kMicrosecond, kMillisecond) > 900);
 }
 
 }  // namespace lumeofs::fusefs
