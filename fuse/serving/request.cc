@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "fuse/callers/callers.h"
 #include "fuse/callers/file_user_lookup.h"
+#include "fuse/kernel/open_reply.h"
 #include "fuse/serving/control_channel.h"
 #include "fuse/serving/session.h"
 
@@ -152,7 +153,7 @@ void fill_info(Session& session, const client::Opened& opened, fuse_file_info* i
 void Request::opened(const client::Opened& opened, fuse_file_info info) {
     session_.stale_retries().finished(caller_.pid);
     fill_info(session_, opened, &info);
-    if (fuse_reply_open(take(), &info) != 0) session_.release(opened.handle);
+    if (reply_open(take(), info) != 0) session_.release(opened.handle);
 }
 
 void Request::created(const client::Opened& opened, fuse_file_info info) {
@@ -162,7 +163,7 @@ void Request::created(const client::Opened& opened, fuse_file_info info) {
     fuse_entry_param param = to_entry(opened.attr);
     // The kernel takes a link away from what it has made without a name.
     if ((info.flags & client::OpenMode::kNameless) != 0) param.attr.st_nlink = 1;
-    if (fuse_reply_create(take(), &param, &info) != 0) session_.release(opened.handle);
+    if (reply_create(take(), param, info) != 0) session_.release(opened.handle);
 }
 
 void Request::written(uint64_t count) {
