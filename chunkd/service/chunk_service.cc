@@ -23,6 +23,21 @@ replication::ChunkAnswer answer_to(const RpcRequest& request,
     };
 }
 
+// Clients use more disks at once only if their transfers wait for disks, and not for a link.
+// So a request's time here counts only as far as the disks have worked meanwhile.
+replication::ChunkAnswer with_load(replication::Driver& driver, replication::ChunkAnswer answer) {
+    const Nanos began = driver.loop().now(), worked_before = driver.store().disk_time();
+    return [=, &loop = driver.loop(), &store = driver.store(), answer = std::move(answer)](
+               wire::ChunkReplyT reply, Buffer payload) {
+        if (reply.errc == 0) {
+            const Nanos waited = std::min(loop.now() - began, store.disk_time() - worked_before);
+            reply.service_us = static_cast<uint32_t>(std::max<Nanos>(waited, 0) / kMicrosecond);
+            reply.disks = static_cast<uint16_t>(store.disks_in_use());
+        }
+        answer(std::move(reply), std::move(payload));
+    };
+}
+
 // Answers what is not to be served.
 template <typename Message>
 bool is_admitted(Admission& admission,
@@ -54,7 +69,7 @@ void serve_request(replication::Driver& driver,
             auto message = wire::decode<wire::WriteChunk>(request.body);
             if (!is_admitted(admission, peer, message, to)) return;
             if (message->grant) driver.report_progress(ChunkId{message->grant->chunk}, to);
-            auto answer = answer_to(request, stats, "write", *message);
+            auto answer = with_load(driver, answer_to(request, stats, "write", *message));
             return driver.write(std::move(message).value(),
                                 std::move(request.payload),
                                 peer.role == Role::chunkd,
@@ -65,7 +80,7 @@ void serve_request(replication::Driver& driver,
             auto message = wire::decode<wire::ReadChunk>(request.body);
             if (!is_admitted(admission, peer, message, to)) return;
             if (message->grant) driver.report_progress(ChunkId{message->grant->chunk}, to);
-            auto answer = answer_to(request, stats, "read", *message);
+            auto answer = with_load(driver, answer_to(request, stats, "read", *message));
             if (message->sums_only)
                 answer = [answer](auto reply, const Buffer&) { answer(std::move(reply), {}); };
             return driver.read(*message, request.deadline, std::move(answer));

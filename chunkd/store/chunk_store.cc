@@ -133,6 +133,11 @@ Status ChunkStore::absent(ChunkId chunk) const {
     return Status(Errc::not_found, "no chunk " + chunk.to_string());
 }
 
+size_t ChunkStore::disks_in_use() const {
+    return static_cast<size_t>(
+        std::ranges::count_if(disks_, [](const auto& disk) { return disk->health().ok(); }));
+}
+
 Result<Disk*> ChunkStore::usable_disk_of(ChunkId chunk) const {
     Disk* disk = find(chunk);
     if (!disk) return absent(chunk);

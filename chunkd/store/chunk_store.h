@@ -205,7 +205,8 @@ public:
     std::vector<DiskInfo> disks() const;  // by number, including the removed ones
     DiskSpaceInfo space() const;          // of all usable disks, as it will be after draining
     bool usable() const;                  // at least one disk is ok
-    bool has_missing_disk() const;        // not mounted yet, so its contents are unknown
+    size_t disks_in_use() const;
+    bool has_missing_disk() const;  // not mounted yet, so its contents are unknown
     // Queues the replacement of a small file beside a disk's directory. Errors are ignored.
     void save_beside(const std::string& path, View bytes);
     StoreStats stats() const;

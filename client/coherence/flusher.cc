@@ -333,6 +333,9 @@ void Flusher::commit_if_due(const InodePtr& inode) {
     for (const FlushJob& job : changes.jobs) {
         if (changes.buffer.clean_up_to(job.target)) covered = std::max(covered, job.target);
     }
+    // While several chunks are written at once, the tail could fill the memory before a job ends.
+    if (!room_waiters_.empty() && changes.tail_bytes >= kChunkSize / 4 && !changes.closed_early)
+        covered = std::max(covered, changes.buffer.last_clean());
     if (changes.buffer.empty()) covered = inode->last_change();
     const MovingOut& moving = held.moving;
     if (moving.under_way && (moving.refused || covered < moving.change)) return;
@@ -523,12 +526,27 @@ void Flusher::touch(Inode& inode) {
     inode.unwritten.touch();
 }
 
+// A larger buffer spans more chunks, and so more disks. It holds at most what they write in half
+// of kDirtyAgeMax, because the end of a chunk waits twice as long as the average byte.
+void Flusher::borrow_from(CacheBudget& cache) {
+    constexpr uint64_t kDisksMin = 6;  // for two chunks
+    const uint64_t rate = chunks_.disks() >= kDisksMin ? chunks_.disk_limited_write_rate() : 0;
+    const uint64_t timely = rate * uint64_t{kDirtyAgeMax / kSecond} / 2;
+    const uint64_t wanted = std::min({timely, 3 * dirty_limit_, 3 * kChunkSize});
+    const auto excess = [](uint64_t bytes, uint64_t over) { return bytes - std::min(bytes, over); };
+    const uint64_t long_tail = excess(tail_bytes_, dirty_limit_ / 2);
+    borrowable_ = std::min(excess(wanted, dirty_limit_), excess(cache.lendable(), long_tail));
+    cache.set_lent(excess(dirty_bytes_ + long_tail, dirty_limit_));
+}
+
 void Flusher::account(const InodePtr& inode) {
     Unwritten& changes = inode->unwritten;
     dirty_bytes_ += changes.buffer.memory() - changes.accounted;
     changes.accounted = changes.buffer.memory();
     tail_bytes_ += changes.tail_bytes - std::exchange(changes.tail_accounted, changes.tail_bytes);
     if (inode->dirty() && changes.dirty_since == 0) changes.dirty_since = loop_.now();
+    if (inode->dirty()) changed_.insert(inode->ino);
+    borrow_from(*inode->cache_budget);
     while (!room_waiters_.empty() && !full()) {
         Task task = std::move(room_waiters_.front());
         room_waiters_.pop_front();
@@ -543,10 +561,19 @@ void Flusher::give_up(const InodePtr& inode, const Status& why) {
     finish_jobs(inode, inode->last_change());
 }
 
+std::vector<InodePtr> Flusher::unwritten_files() {
+    std::vector<InodePtr> files;
+    std::erase_if(changed_, [&](InodeId ino) {
+        const InodePtr inode = inodes_.find(ino);
+        if (inode && inode->dirty()) files.push_back(inode);
+        return !inode || (!inode->dirty() && inode->unwritten.dirty_since == 0);
+    });
+    return files;
+}
+
 void Flusher::wait_for_room(Task task) {
     room_waiters_.push_back(std::move(task));
-    const Inodes::Table all = inodes_.all();
-    for (const auto& [ino, inode] : all) {
+    for (const InodePtr& inode : unwritten_files()) {
         const auto& jobs = inode->unwritten.jobs;
         const bool under_way = !jobs.empty() && jobs.back().target == inode->last_change();
         if ((!inode->unwritten.buffer.empty() || !inode->unwritten.tail.empty()) && !under_way)
@@ -562,8 +589,7 @@ bool Flusher::is_late(const Inode& inode) const {
 }
 
 void Flusher::flush_late() {
-    const Inodes::Table all = inodes_.all();
-    for (const auto& [ino, inode] : all) {
+    for (const InodePtr& inode : unwritten_files()) {
         if (!inode->dirty() || !inode->unwritten.jobs.empty() || !is_late(*inode)) continue;
         flush(inode, [](const Status&) {});
     }

@@ -13,6 +13,7 @@
 
 #include <deque>
 #include <functional>
+#include <set>
 #include <vector>
 
 #include "client/inode/commit.h"
@@ -67,7 +68,9 @@ public:
     // The lease is lost: cancels the file's writes to chunkds, and keeps their data.
     void suspend(Inode& inode, Reclaim reclaim);
     // Too much is dirty: who wants to change more waits for room first.
-    bool full() const { return dirty_bytes_ >= dirty_limit_ || tail_bytes_ >= 2 * dirty_limit_; }
+    bool full() const {
+        return dirty_bytes_ >= dirty_limit_ + borrowable_ || tail_bytes_ >= 2 * dirty_limit_;
+    }
     void wait_for_room(Task task);
     // Changes that wait for no program must not wait for ever, either.
     void flush_late();
@@ -109,6 +112,8 @@ private:
     void commit_again(const InodePtr& inode, const Commit& commit, const MetaAnswer& answer);
     void take_back(const InodePtr& inode);
     void finish_jobs(const InodePtr& inode, uint64_t done);
+    std::vector<InodePtr> unwritten_files();
+    void borrow_from(CacheBudget& cache);
     void record_error(Inode& inode, const Status& status);
 
     OwnLoop& loop_;
@@ -118,11 +123,13 @@ private:
     Inodes& inodes_;
     const uint64_t dirty_limit_;
     const FlusherEvents events_;
+    uint64_t borrowable_ = 0;  // from the read cache
     uint64_t dirty_bytes_ = 0;
     uint64_t tail_bytes_ = 0;  // of all files
     uint64_t writes_lost_ = 0;
     Nanos failed_until_ = 0;
     Errc last_failure_ = Errc::ok;
+    std::set<InodeId> changed_;  // all files with unwritten changes, and some that had any
     std::deque<Task> room_waiters_;
     SparePool spares_;
 };

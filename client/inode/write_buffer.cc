@@ -312,6 +312,12 @@ std::vector<WriteBuffer::Piece> WriteBuffer::overlay(uint64_t offset, uint64_t l
     return result;
 }
 
+uint64_t WriteBuffer::last_clean() const {
+    uint64_t oldest = numbers_.empty() ? last_write_ + 1 : *numbers_.begin();
+    for (const auto& [offset, piece] : in_flight_) oldest = std::min(oldest, piece.number);
+    return oldest - 1;
+}
+
 bool WriteBuffer::clean_up_to(uint64_t target) const {
     auto newer = [&](const auto& entry) { return entry.second.number > target; };
     return (numbers_.empty() || *numbers_.begin() > target) &&

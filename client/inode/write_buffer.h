@@ -61,6 +61,7 @@ public:
     bool has_room_for_short() const;
     // Nothing written up to the number `target` is left.
     bool clean_up_to(uint64_t target) const;
+    uint64_t last_clean() const;                         // the highest such number
     uint64_t last_write() const { return last_write_; }  // number of the newest write, from 1
     uint64_t bytes() const { return bytes_; }
     uint64_t memory() const { return std::max(bytes_, waiting_.size() * Buffer::kAlignment); }

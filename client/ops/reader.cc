@@ -126,15 +126,8 @@ void Reader::read_leased(const ReadPtr& read, Done<ReadData> done) {
     const uint64_t offset = read->range.offset;
     if (offset >= held.size) return done(ReadData{});
     const uint64_t size = std::min(read->range.length, held.size - offset);
-    if (held.small()) return done(slice_inline(held.inline_data, offset, size));
-    ReadAhead& read_ahead = read->file->read_ahead;
-    held.cache.note_read(offset + size);
-    // Half of the share lies ahead of the reader and a quarter behind, for reads that come out of
-    // order. The rest allows for the segments at both ends.
-    const uint64_t share = held.cache.fair_share();
-    const uint64_t ahead = read_ahead.on_read(offset, size, std::min(window_max_, share / 2));
-    const uint64_t last =
-        std::min({std::max(ahead, offset + size), held.size, inode->lease.span().end_offset()});
+    if (held.small() && !held.inline_data_omitted)
+        return done(slice_inline(held.inline_data, offset, size));
     if (!held.layout.knows(chunk_index(offset), chunk_index(offset + size - 1))) {
         ++inode->opens.pending;
         return need_layout(
@@ -144,12 +137,46 @@ void Reader::read_leased(const ReadPtr& read, Done<ReadData> done) {
                 attempt(read);
             });
     }
-    if (ahead != 0) {
-        const uint64_t behind = std::min(read_ahead.window() + kReadAheadSegment, share / 4);
-        if (offset > behind) held.cache.drop_before(offset - behind);
-    }
+    const uint64_t share = held.cache.fair_share(read->file);
+    const bool is_sequential = read->file->read_ahead.on_read({offset, size}, window_max_, share);
     read_chunks(*read, size, &held.cache, held.layout.chunks, std::move(done));
-    if (ahead != 0 && inode->held) prefetch(inode, offset + size, last);
+    if (!inode->held) return;
+    if (is_sequential) read_ahead(*read, offset + size);
+    inode->held->cache.note_read(offset + size, read->file);
+}
+
+// `end`: that of the read, within the file.
+void Reader::read_ahead(const Read& read, uint64_t end) {
+    const HandlePtr& file = read.file;
+    const InodePtr& inode = file->inode;
+    Held& held = *inode->held;
+    ReadAhead& ahead = file->read_ahead;
+    const uint64_t offset = read.range.offset;
+    const auto chunk = held.layout.chunks.find(chunk_index(end - 1));
+    if (chunk != held.layout.chunks.end()) {
+        const size_t replicas = std::max<size_t>(chunk->second->grant.members.size(), 1);
+        const auto segment = held.cache.find(end - 1);
+        if (!segment) ahead.note_miss();
+        if (segment && !segment->ready && chunks_.disks_limit_reads())
+            ahead.widen(chunks_.disks() / replicas);
+    }
+    if (offset > ahead.kept_behind()) held.cache.drop_before(offset - ahead.kept_behind(), file);
+    const uint64_t limit = std::min(held.size, inode->lease.span().end_offset());
+    prefetch(inode, end, std::min(ahead.window_end(), limit), file);
+    if (offset / kReadAheadSegment == end / kReadAheadSegment) return;
+    for (const DataRange& lane : ahead.lanes()) {
+        if (lane.offset >= limit) return;
+        const uint32_t index = chunk_index(lane.offset);
+        if (held.layout.knows(index, index)) {
+            prefetch(inode, lane.offset, std::min(lane.end(), limit), file);
+        } else if (!std::exchange(ahead.awaits_layout, true)) {
+            Caller caller = read.caller;
+            caller.fate = nullptr;  // the query outlives this read
+            return need_layout(caller, inode, {lane.offset, 1}, [file](const Status&) {
+                file->read_ahead.awaits_layout = false;
+            });
+        }
+    }
 }
 
 void Reader::need_layout(const Caller& caller,
@@ -167,7 +194,7 @@ void Reader::need_layout(const Caller& caller,
             if (!answer.status.is_ok()) return done(answer.status);
             // If the lease went meanwhile the reader starts over and finds its way without one.
             if (inode->serial == serial && inode->lease.held()) {
-                inode->held->layout.learn(op.first, op.count, answer.reply.grants);
+                inode->held->learn_layout(op, answer.reply);
             }
             done(ok_status());
         });
@@ -278,13 +305,13 @@ void Reader::read_chunks(Read& read,
 }
 
 // Fetches [from, to) into the cache where it is not there yet, as far as the layout is known.
-void Reader::prefetch(const InodePtr& inode, uint64_t from, uint64_t to) {
+void Reader::prefetch(const InodePtr& inode, uint64_t from, uint64_t to, const ReaderId& reader) {
     Held& held = *inode->held;
     const Layout& layout = held.layout;
     // Each request may cost a seek, so a large window advances in whole segments.
     const uint64_t step = std::clamp((to - from) / 4, kReadAheadMin, kReadAheadSegment);
     while (from < to) {
-        if (auto segment = held.cache.find(from)) {
+        if (auto segment = held.cache.claim(from, reader)) {
             from = segment->end();
             continue;
         }
@@ -300,14 +327,15 @@ void Reader::prefetch(const InodePtr& inode, uint64_t from, uint64_t to) {
             from = (uint64_t{index} + 1) * kChunkSize;
             continue;
         }
-        auto segment = held.cache.add(from, end - from);
+        auto segment = held.cache.add(from, end - from, reader);
         chunks_.read(
             inode->ino,
             chunk->second,
             from % kChunkSize,
             end - from,
             [segment](Result<Buffer> data) { segment->fill(std::move(data)); },
-            [segment] { return segment->wanted(); });
+            [segment] { return segment->wanted(); },
+            [segment] { return segment->dropped && segment->waiting.empty(); });
         from = end;
     }
 }

@@ -22,7 +22,7 @@ public:
     void need_layout(const Caller& caller, const InodePtr& inode, DataRange range, StatusDone done);
     // Leases count again, or have ended: goes on with the reads that wait for that.
     void resume();
-    void prefetch(const InodePtr& inode, uint64_t from, uint64_t to);
+    void prefetch(const InodePtr& inode, uint64_t from, uint64_t to, const ReaderId& reader = {});
 
 private:
     struct Read;   // one read, over all its attempts
@@ -31,6 +31,7 @@ private:
 
     void attempt(const ReadPtr& read);
     void read_leased(const ReadPtr& read, Done<ReadData> done);
+    void read_ahead(const Read& read, uint64_t end);
     void read_unleased(const ReadPtr& read, Done<ReadData> done);
     void read_chunks(Read& read,
                      uint64_t size,

@@ -187,10 +187,16 @@ void ChunkClient::transfer(uint64_t id, uint64_t chunk, Transfer request) {
                     std::move(request.reply));
     }
     FlowWindow& window = request.payload.empty() ? node->second.reads : node->second.writes;
+    DiskWaits& waits = request.payload.empty() ? read_waits_ : write_waits_;
     const auto queued = std::make_shared<Transfer>(std::move(request));
-    const auto start = [this, id, queued, &window](FlowWindow::Ticket ticket) {
+    const auto start = [=, this, &window, &waits](FlowWindow::Ticket ticket) {
         if (!queued->needed()) return false;
-        auto answered = [queued, ticket, &window](const Status& status, auto reply, Buffer data) {
+        auto answered = [=, this, &window, &waits, sent = loop_.now()](
+                            const Status& status, wire::ChunkReplyT reply, Buffer data) {
+            if (status.is_ok() && reply.disks > 0) {
+                waits.note(loop_.now(), bytes, loop_.now() - sent, reply.service_us * kMicrosecond);
+                further_disks_ += reply.disks - std::exchange(node->second.disks, reply.disks);
+            }
             window.finish(ticket, status);
             queued->reply(status, std::move(reply), std::move(data));
         };

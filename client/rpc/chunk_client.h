@@ -5,7 +5,7 @@
 // configuration has taken it: newer configurations come with refusals or from metad, which is told
 // of members that do not answer [10, 38]. lowest_outstanding tells a chunk's members what can never
 // come again there, and no write runs more than kWritesAhead ahead of it. A read goes to one
-// member, at random places rotated; on failure, slowness or a bad checksum the next member is asked
+// member (replica_choice.h); on failure, slowness or a bad checksum the next member is asked
 // at once; hedges (asking a second before the first has failed) stay under 5 % of the reads.
 // Large transfers pass a window for each chunkd and direction (flow_window.h).
 // Checksums are made here and verified here: no byte is believed without. Final errors: nospc,
@@ -23,7 +23,9 @@
 #include <vector>
 
 #include "client/base/types.h"
+#include "client/rpc/disk_waits.h"
 #include "client/rpc/flow_window.h"
+#include "client/rpc/replica_choice.h"
 #include "common/base/lifetime.h"
 #include "common/base/prng.h"
 #include "common/env/loop.h"
@@ -38,6 +40,7 @@ struct ChunkRef {
     wire::ChunkGrantT grant;
     WriteName reached;    // by answers to our own writes: no copy that ends before it is read
     uint32_t blocks = 0;  // that it takes, by the newest of them
+    ReadLatencies latencies = {};
 
     // For a reader. Metad may know less than we do, or more.
     wire::ChunkGrantT to_read() const;
@@ -83,12 +86,14 @@ public:
     void zero(
         InodeId ino, ChunkPtr chunk, DataRange range, wire::WriteKind kind, Done<WriteName> done);
     // When all members have failed they are asked once more, as long as it is `wanted`.
+    // One that is `cancelled` when its turn in the window comes ends with Errc::intr.
     void read(InodeId ino,
               ChunkPtr chunk,
               uint64_t offset,
               uint64_t length,
               Done<Buffer> done,
-              std::function<bool()> wanted = {});
+              std::function<bool()> wanted = {},
+              std::function<bool()> cancelled = {});
     // As read(), but the buffer has the checksums of the bytes, 8 bytes for each block. It may end
     // early. Requires: the range begins with a block, and ends below valid_to.
     void sums(InodeId ino, ChunkPtr chunk, DataRange range, Done<Buffer> done);
@@ -105,6 +110,11 @@ public:
     // Chunkds remember a session's write numbers, so a successor process continues them.
     uint64_t last_write_number() const { return last_write_no_; }
     void skip_writes_to(uint64_t last) { last_write_no_ = last; }
+
+    // Of all known chunkds. One that has not answered yet counts as one disk.
+    uint64_t disks() const { return nodes_.size() + further_disks_; }
+    bool disks_limit_reads() const { return read_waits_.limited_rate(loop_.now()) > 0; }
+    uint64_t disk_limited_write_rate() const { return write_waits_.limited_rate(loop_.now()); }
 
     uint64_t requests_sent() const { return requests_sent_; }
     uint64_t retries() const { return retries_; }
@@ -125,6 +135,7 @@ private:
         Nanos full_since = 0;  // it has said to all writes since that it has no room
         Nanos full_last = 0;
         Nanos link_failed_at = 0;
+        uint64_t disks = 1;
         bool is_local = false;
         std::string zone;
     };
@@ -229,6 +240,10 @@ private:
     std::map<uint64_t, std::vector<StatusDone>>
         reports_;  // by chunk: those who wait for the answer
     std::map<ChunkPtr, std::vector<StatusDone>> renewals_;  // likewise; never gone through
+    ReplicaChoice replicas_;
+    DiskWaits read_waits_;
+    DiskWaits write_waits_;
+    uint64_t further_disks_ = 0;  // beyond the first of each node
     Lifetime lifetime_;
     Nanos usual_read_ = 10 * kMillisecond;  // moving average of answered reads
     uint64_t read_count_ = 0;               // also the serial numbers

@@ -23,6 +23,7 @@ struct ChunkClient::Read {
     uint64_t length = 0;
     Done<Buffer> done;  // empty once answered
     std::function<bool()> wanted;
+    std::function<bool()> cancelled;
     uint64_t start = 0;           // rotation: where the first round begins
     std::vector<uint64_t> asked;  // members of this round
     uint64_t redirect = 0;        // the primary, if a member named it: asked next

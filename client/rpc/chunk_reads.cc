@@ -42,17 +42,25 @@ void ChunkClient::read(InodeId ino,
                        uint64_t offset,
                        uint64_t length,
                        Done<Buffer> done,
-                       std::function<bool()> wanted) {
+                       std::function<bool()> wanted,
+                       std::function<bool()> cancelled) {
     const uint64_t valid_to = chunk->grant.valid_to;
     if (offset + length > valid_to && !planted_bug("client.reads_beyond_valid_to")) {
         if (offset >= valid_to) return done(padded({}, length));
         const auto pad = [length, done = std::move(done)](const Result<Buffer>& bytes) {
             done(bytes ? padded(*bytes, length) : bytes);
         };
-        return read(ino, std::move(chunk), offset, valid_to - offset, pad, std::move(wanted));
+        return read(ino,
+                    std::move(chunk),
+                    offset,
+                    valid_to - offset,
+                    pad,
+                    std::move(wanted),
+                    std::move(cancelled));
     }
     const ReadPtr read = new_read(ino, std::move(chunk), {offset, length}, std::move(done));
     read->wanted = std::move(wanted);
+    read->cancelled = std::move(cancelled);
     start_read(read);
 }
 
@@ -122,12 +130,25 @@ uint64_t ChunkClient::pick_member(const Read& read) {
         if (it->second.is_local) return local;
         return !events_.zone.empty() && it->second.zone == events_.zone ? same_zone : remote;
     };
-    std::pair<Rank, uint64_t> best(none, 0);
+    Rank best = none;
+    std::vector<uint64_t> nearest;
     for (size_t i = 0; i < members.size(); ++i) {
         const uint64_t node = members[(read.start + i) % members.size()];
-        if (const Rank rank = rank_of(node); rank < best.first) best = {rank, node};
+        const Rank rank = rank_of(node);
+        if (rank < best) nearest.clear();
+        best = std::min(best, rank);
+        if (rank == best) nearest.push_back(node);
     }
-    return best.second;
+    if (best == none) return 0;
+    if (read.settled) return nearest.front();
+    // For a small read, flash in the same zone beats a hard disk in this host.
+    if (best == local && read.length <= FlowWindow::kSmallBytes) {
+        for (const uint64_t node : members) {
+            if (rank_of(node) == (events_.zone.empty() ? remote : same_zone))
+                nearest.push_back(node);
+        }
+    }
+    return replicas_.pick(read.chunk->latencies, nearest, read.length, read.start / members.size());
 }
 
 void ChunkClient::ask_next(const ReadPtr& read) {
@@ -160,13 +181,23 @@ void ChunkClient::ask(const ReadPtr& read, uint64_t node) {
     using enum Read::Request;
     const auto state = read->request =
         std::make_shared<Read::Request>(bytes > FlowWindow::kSmallBytes ? queued : sent);
-    auto needed = [read, state] {
+    const auto sent_at = std::make_shared<Nanos>(read->asked_at);
+    auto needed = [this, read, state, sent_at] {
+        *sent_at = loop_.now();
+        if (*state == queued && read->cancelled && read->cancelled()) {
+            *state = withdrawn;
+            later(0, [this, read] {
+                if (read->done) finish_read(read, Errc::intr);
+            });
+        }
         if (*state == queued) *state = sent;
         return read->done && *state == sent;
     };
     auto answered = [=, this, began = read->asked_at](Status status, auto reply, Buffer payload) {
         if (*state == withdrawn) return;
         *state = sent;
+        if (status.is_ok() && !payload.empty() && !read->settled && !read->chunk->grant.stripe)
+            replicas_.note(read->chunk->latencies, node, bytes, loop_.now() - *sent_at);
         if (round == read->round_number) --read->under_way;
         if (!read->done) return;
         on_read(read, node, began, std::move(status), std::move(reply), std::move(payload));

@@ -8,6 +8,7 @@ namespace lumeofs::client {
 namespace {
 
 constexpr Nanos kBaseLatencyAge = 30 * kSecond;
+constexpr uint64_t kTurnBytesMax = 4 << 20;
 
 }  // namespace
 
@@ -16,16 +17,38 @@ void FlowWindow::submit(Transfer transfer) {
     start_waiting();
 }
 
+std::list<FlowWindow::Transfer>::iterator FlowWindow::next_to_start() {
+    const bool turn_lasts = turn_bytes_ < std::min(kTurnBytesMax, limit_ / 2);
+    auto best = waiting_.end();
+    uint64_t least = UINT64_MAX;
+    for (auto next = waiting_.begin(); next != waiting_.end(); ++next) {
+        const bool has_turn = turn_lasts && next->chunk == turn_chunk_;
+        if (least == 0 && !has_turn) continue;
+        const auto found = by_chunk_.find(next->chunk);
+        const ChunkFlights sent = found == by_chunk_.end() ? ChunkFlights{} : found->second;
+        if (sent.overtaken > 0 || (sent.bytes > 0 && is_full())) continue;
+        if (has_turn) return next;
+        if (sent.bytes < least) best = next;
+        least = std::min(least, sent.bytes);
+    }
+    if (best != waiting_.end()) {
+        turn_chunk_ = best->chunk;
+        turn_bytes_ = 0;
+    }
+    return best;
+}
+
 void FlowWindow::start_waiting(bool stalled) {
-    for (auto next = waiting_.begin(); next != waiting_.end() && (stalled || !is_full());) {
-        const bool held = std::ranges::any_of(flights_, [&](const auto& entry) {
-            return entry.second.chunk == next->chunk && (entry.second.overtaken || is_full());
-        });
-        if (!held && next->start(++last_ticket_)) {
+    while (stalled || !is_full()) {
+        const auto next = next_to_start();
+        if (next == waiting_.end()) break;
+        if (next->start(++last_ticket_)) {
             flights_[last_ticket_] = {next->chunk, next->bytes, delivered_, loop_.now()};
+            by_chunk_[next->chunk].bytes += next->bytes;
             counted_bytes_ += next->bytes;
+            turn_bytes_ += next->bytes;
         }
-        next = held ? std::next(next) : waiting_.erase(next);
+        waiting_.erase(next);
     }
     if (!waiting_.empty() && !stall_timer_.running())
         stall_timer_.start(kStallTime, [this] { start_waiting(true); });
@@ -34,12 +57,18 @@ void FlowWindow::start_waiting(bool stalled) {
 void FlowWindow::finish(Ticket ticket, const Status& status) {
     const Flight flight = flights_.extract(ticket).mapped();
     if (!flight.overtaken) counted_bytes_ -= flight.bytes;
+    ChunkFlights& of_chunk = by_chunk_.at(flight.chunk);
+    if (flight.overtaken) --of_chunk.overtaken;
+    of_chunk.bytes -= flight.bytes;
+    if (of_chunk.bytes == 0) by_chunk_.erase(flight.chunk);
     if (status.is_ok()) {
         stall_timer_.stop();
         if (!flight.overtaken) measure(flight);
         for (auto& [number, older] : flights_) {
             if (flight.sent - older.sent < kQueueTime) break;
-            if (!std::exchange(older.overtaken, true)) counted_bytes_ -= older.bytes;
+            if (std::exchange(older.overtaken, true)) continue;
+            counted_bytes_ -= older.bytes;
+            ++by_chunk_.at(older.chunk).overtaken;
         }
     } else if (status.code() == Errc::timeout || status.code() == Errc::disconnected) {
         std::erase_if(waiting_, [&](const Transfer& transfer) {
@@ -71,6 +100,7 @@ void FlowWindow::measure(const Flight& flight) {
 void FlowWindow::clear() {
     waiting_.clear();
     flights_.clear();
+    by_chunk_.clear();
     counted_bytes_ = 0;
     stall_timer_.stop();
 }

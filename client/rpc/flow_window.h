@@ -3,7 +3,8 @@
 //
 // The window holds what the server delivers in its shortest recent latency plus kQueueTime. That
 // keeps link and disk busy, while the rest waits here, where it delays no other request and cannot
-// time out.
+// time out. Chunks may lie on different disks, so they take turns: the one with the least in flight
+// sends next, a few transfers in a row to save seeks.
 //
 // A chunk may block on its own, for example on a silent replica. So when nothing completes for
 // kStallTime, each waiting chunk may send one transfer: healthy chunks continue, and all others
@@ -56,12 +57,20 @@ private:
         bool overtaken = false;
     };
 
+    std::list<Transfer>::iterator next_to_start();
     void start_waiting(bool stalled = false);
     void measure(const Flight& flight);
 
     Loop& loop_;
     std::list<Transfer> waiting_;
     std::map<Ticket, Flight> flights_;
+    struct ChunkFlights {
+        uint64_t bytes = 0;
+        size_t overtaken = 0;
+    };
+    std::map<uint64_t, ChunkFlights> by_chunk_;  // of those that have any
+    uint64_t turn_chunk_ = 0;
+    uint64_t turn_bytes_ = 0;  // sent in its turn
     Ticket last_ticket_ = 0;
     uint64_t limit_ = kMinBytes;
     uint64_t counted_bytes_ = 0;  // of the flights that were not overtaken

@@ -55,4 +55,51 @@ TEST_CASE("consumed data is evicted before the read-ahead of a slow stream") {
     CHECK(fast.fair_share() == 4 * kMiB);
 }
 
+TEST_CASE("read-ahead: a reader that seeks backwards stays within the budget") {
+    auto budget = std::make_shared<CacheBudget>(4 * kReadAheadSegment);
+    ReadCache cache(budget);
+    for (uint64_t i = 20; i > 0; --i) cache.add(i * kReadAheadSegment, kReadAheadSegment);
+    CHECK(budget->bytes() == 4 * kReadAheadSegment);
+    CHECK(cache.find(kReadAheadSegment));
+}
+
+TEST_CASE("read-ahead: readers of one file share the budget until they close it") {
+    constexpr uint64_t kMiB = 1 << 20;
+    auto budget = std::make_shared<CacheBudget>(8 * kMiB);
+    ReadCache cache(budget);
+    auto behind = std::make_shared<int>(), ahead = std::make_shared<int>();
+    cache.add(0, 2 * kMiB, behind)->fill(Buffer());
+    cache.note_read(1, behind);
+    cache.add(9 * kMiB, kMiB, ahead);
+    cache.drop_before(9 * kMiB, ahead);
+    CHECK(cache.find(0));
+    CHECK(cache.fair_share(ahead) == 3 * kMiB);
+    behind.reset();
+    CHECK(cache.fair_share(ahead) == 8 * kMiB);
+    budget->set_lent(budget->lendable());
+    CHECK(cache.fair_share(ahead) == 3 * kMiB);
+}
+
+TEST_CASE("read-ahead: lanes fit the share, and a reader of a small part gets none") {
+    constexpr uint64_t kMiB = 1 << 20;
+    const auto most_lanes = [](uint64_t from, uint64_t length, uint64_t share) {
+        ReadAhead ahead;
+        size_t most = 0;
+        for (uint64_t at = from; at < from + length; at += kMiB) {
+            if (!ahead.on_read({at, kMiB}, 16 * kMiB, share)) continue;
+            ahead.widen(100);
+            uint64_t held = ahead.kept_behind() + ahead.window_end() - at;
+            for (const DataRange& lane : ahead.lanes()) held += lane.length;
+            REQUIRE(held <= share);
+            most = std::max(most, ahead.lanes().size());
+        }
+        return most;
+    };
+    CHECK(most_lanes(0, 4 * kChunkSize, 128 * kMiB) == 4);
+    CHECK(most_lanes(0, 4 * kChunkSize, 56 * kMiB) == 2);
+    CHECK(most_lanes(0, 4 * kChunkSize, 32 * kMiB) == 0);
+    CHECK(most_lanes(kChunkSize, 3 * kChunkSize, 128 * kMiB) == 0);
+    CHECK(most_lanes(50 * kChunkSize, 16 * kChunkSize, 128 * kMiB) == 4);
+}
+
 }  // namespace lumeofs::client
