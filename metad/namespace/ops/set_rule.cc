@@ -172,7 +172,7 @@ std::string chunks_text(Tables& t, const InodeRow& row) {
     for (const MapRow& map : live_range(t, row, 0, kLastChunkIndex, kListed, &next)) {
         const ChunkRow chunk = t.chunks.load(map.chunk).value_or(ChunkRow());
         const wire::ChunkGrantT grant = grant_of(chunk);
-        const Policy form = chunk.is_coded()
+        const Policy form = chunk.stripe
                                 ? Policy{0, chunk.stripe->k, chunk.stripe->m(), Policy::kUsualCold}
                                 : Policy{static_cast<uint32_t>(chunk.members.size())};
         const std::string line = fmt::format("{} chunk={} epoch={} {} {}\n",
