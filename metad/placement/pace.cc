@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/thin_out.h"
+
 namespace lumeofs::metad {
 
 namespace {
@@ -115,7 +117,7 @@ void Pace::finish(ChunkId chunk, uint64_t copied, Nanos now) {
 void Pace::give_up(ChunkId chunk) {
     const auto copy = copies_.find(chunk);
     if (copy == copies_.end()) return;
-    if (failed_repairs_.size() >= kFailuresRemembered) failed_repairs_.clear();
+    thin_out_if_full(failed_repairs_, kFailuresRemembered);
     if (copy->second.purpose.kind == Purpose::repair) ++failed_repairs_[chunk];
     end(copy, 1);
 }

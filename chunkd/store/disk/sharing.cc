@@ -2,6 +2,7 @@
 #include "chunkd/store/disk/sharing.h"
 
 #include "chunkd/store/disk/disk.h"
+#include "common/base/thin_out.h"
 
 namespace lumeofs::store {
 namespace {
@@ -88,7 +89,7 @@ ChunkId Sharing::group(Disk& disk, const ChunkKey& key) {
     if (hits.empty() && shared.empty()) return {};
     const ChunkId found = hits.empty() ? key.id : std::ranges::min(hits);
     if (hits.size() >= kSamplesPerGroup || shared.empty()) return found;
-    if (samples.size() >= kGroupSamplesMax) samples.clear();
+    thin_out_if_full(samples, kGroupSamplesMax);
     for (size_t i = 0; i < kSamplesPerGroup; ++i)
         samples[shared[(2 * i + 1) * shared.size() / (2 * kSamplesPerGroup)]] = found;
     return found;

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "common/base/planted_bug.h"
+#include "common/base/thin_out.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -159,7 +160,7 @@ uint64_t History::cover_of_directory(Span whole) {
         left.push_back({span.ino, span.from, std::min(last->row.born, span.to - 1)});
         add_places(*last, span, &left);
     }
-    if (covers_.size() >= kCoversRemembered) covers_.clear();
+    thin_out_if_full(covers_, kCoversRemembered);
     return covers_[whole] = best;
 }
 

@@ -3,6 +3,8 @@
 
 #include <utility>
 
+#include "common/base/thin_out.h"
+
 namespace lumeofs::metad {
 namespace {
 
@@ -43,7 +45,8 @@ RuleTable::RuleTable(Db& db, InodeTable& inodes)
              " EXISTS(SELECT 1 FROM rule INDEXED BY rule_trash WHERE trash>=0),"
              " EXISTS(SELECT 1 FROM " LFS_QUOTAS
              " AND ino>0),"
-             " EXISTS(SELECT 1 FROM " LFS_QUOTAS " AND ino<0)") {
+             " EXISTS(SELECT 1 FROM " LFS_QUOTAS " AND ino<0)"),
+      recent_(db) {
     look_for_any();
 }
 
@@ -100,7 +103,7 @@ std::vector<RuleRow> RuleTable::page_of_quotas(InodeId after, uint32_t limit) {
 // Up to a directory that is known, and down again.
 RuleTable::Nearest RuleTable::nearest(InodeId ino) {
     if (std::exchange(shape_, inodes_.shape()) != inodes_.shape()) nearest_.clear();
-    if (nearest_.size() > kDirectoriesRemembered) nearest_.clear();
+    thin_out_if_full(nearest_, kDirectoriesRemembered);
     std::vector<InodeRow> way;
     Nearest found;
     for (;;) {

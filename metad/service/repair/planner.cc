@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "common/base/thin_out.h"
 #include "metad/service/chunks/families.h"
 #include "metad/service/repair/family_coding.h"
 
@@ -95,7 +96,7 @@ void Planner::read_page() {
         if (!is_to_be_coded(row, *policy)) continue;
         FamilyState state{row.id, waits_for(row, *policy, nodes)};
         if (state.waits_for == kTurn) {
-            if (families_.size() >= kFamiliesMax) families_.clear();
+            thin_out_if_full(families_, kFamiliesMax);
             const auto [known, is_new] = families_.try_emplace(row.family_id());
             if (is_new) {
                 const auto relatives = leader_.state.relatives(row, kAllRelatives);
