@@ -24,6 +24,7 @@ void merge_shown(const wire::AttrT& shown, wire::AttrT* attr) {
 }
 
 void LeaseTable::add_opener(SessionId session, InodeId ino, bool writer) {
+    make_ordinary(session, ino);
     inodes_[ino].openers.try_emplace(session);
     if (writer) set_use(session, ino, FileUse::write, true);
     by_session_[session].insert(ino);
@@ -31,6 +32,7 @@ void LeaseTable::add_opener(SessionId session, InodeId ino, bool writer) {
 
 void LeaseTable::set_use(SessionId session, InodeId ino, FileUse use, bool uses) {
     if (!has_open(session, ino)) return;
+    make_ordinary(session, ino);
     uint8_t& bits = inodes_.at(ino).openers.at(session);
     const auto bit = static_cast<uint8_t>(use);
     bits = static_cast<uint8_t>(uses ? bits | bit : bits & ~bit);
@@ -49,6 +51,7 @@ std::vector<SessionId> LeaseTable::users(InodeId ino, FileUse use) const {
 void LeaseTable::remove_opener(SessionId session, InodeId ino) {
     auto it = inodes_.find(ino);
     if (it == inodes_.end()) return;
+    make_ordinary(session, ino);
     it->second.openers.erase(session);
     if (!it->second.holders.contains(session)) {
         if (auto own = by_session_.find(session); own != by_session_.end()) own->second.erase(ino);
@@ -101,6 +104,11 @@ ChunkSpan LeaseTable::span(SessionId session, InodeId ino) const {
     return inodes_.at(ino).holders.at(session).span;
 }
 
+bool LeaseTable::has_waiters(InodeId ino) const {
+    const auto it = inodes_.find(ino);
+    return it != inodes_.end() && !it->second.waiters.empty();
+}
+
 bool LeaseTable::is_split(InodeId ino) const {
     const auto it = inodes_.find(ino);
     return it != inodes_.end() && !it->second.holders.empty() &&
@@ -131,6 +139,8 @@ void LeaseTable::grant(SessionId session, InodeId ino, Lease mode, ChunkSpan spa
     holder->second.span = holder->second.span.hull(span);
     if (added) ++count_;
     inode.mode = std::max(inode.mode, mode);
+    if (mode == Lease::write) written_.insert(ino);
+    make_ordinary(session, ino);
     by_session_[session].insert(ino);
 }
 
@@ -180,11 +190,15 @@ bool LeaseTable::may_skip_claim(SessionId session,
 void LeaseTable::give_back(SessionId session, InodeId ino, Nanos now) {
     Holder* holder = find_holder(session, ino);
     if (holder == nullptr) return;
+    make_ordinary(session, ino);
     end_recall(*holder);
     Inode& inode = inodes_.at(ino);
     inode.holders.erase(session);
     --count_;
-    if (inode.holders.empty()) inode.mode = Lease::none;
+    if (inode.holders.empty()) {
+        inode.mode = Lease::none;
+        written_.erase(ino);
+    }
     if (!inode.openers.contains(session)) by_session_[session].erase(ino);
     // Every claim still has a reader to wait for. Looking at all claims for each reader would take
     // quadratic time.
@@ -302,6 +316,7 @@ void LeaseTable::look(SessionId session, InodeId ino, Nanos now, Looked done) {
 }
 
 void LeaseTable::wait(InodeId ino, Waiter waiter, Nanos now) {
+    close_abandoned(ino);
     if (stranger_may_hold(ino)) {
         return outside_.take(
             ino, [this, ino, waiter = std::move(waiter), now] { wait(ino, waiter, now); });
@@ -314,6 +329,9 @@ void LeaseTable::wait(InodeId ino, Waiter waiter, Nanos now) {
             waiter.awaited[writer] = start_recall(writer, ino, waiter.what, now);
     }
     if (satisfied(inode, waiter)) return waiter.done(nullptr);
+    if (inode.waiters.empty()) {
+        for (const auto& [session, holder] : inode.holders) make_ordinary(session, ino);
+    }
     if (waiter.revokes()) revoke_obstacles(ino, waiter, now);
     inode.waiters.push_back(std::move(waiter));
 }
@@ -416,6 +434,7 @@ bool LeaseTable::stranger_may_hold(InodeId ino) const {
 }
 
 void LeaseTable::drop_session(SessionId session, Nanos now) {
+    abandon_passive(session);
     auto own = by_session_.find(session);
     if (own != by_session_.end()) {
         const std::set<InodeId> inodes = std::move(own->second);
@@ -433,19 +452,71 @@ void LeaseTable::drop_session(SessionId session, Nanos now) {
     dormant_.erase(session);
 }
 
-std::vector<InodeId> LeaseTable::written(InodeId only) const {
-    std::vector<InodeId> result;
-    const auto [from, to] =
-        only ? inodes_.equal_range(only) : std::pair(inodes_.begin(), inodes_.end());
-    for (auto it = from; it != to; ++it) {
-        if (it->second.mode == Lease::write) result.push_back(it->first);
+void LeaseTable::make_passive(SessionId session, InodeId ino) {
+    std::set<InodeId>& ordinary = by_session_[session];
+    if (ordinary.size() <= kOrdinaryOpensMin || held(session, ino) != Lease::read ||
+        !has_open(session, ino) || inodes_.at(ino).openers.at(session) != 0 || has_waiters(ino) ||
+        recalled_.contains({ino, session}))
+        return;
+    passive_[session].insert(ordinary.extract(ino));
+}
+
+void LeaseTable::make_ordinary(SessionId session, InodeId ino) {
+    const auto own = passive_.find(session);
+    if ((own != passive_.end() && own->second.erase(ino) > 0) || take_abandoned(session, ino))
+        by_session_[session].insert(ino);
+}
+
+bool LeaseTable::is_ordinary(SessionId session, InodeId ino) const {
+    const auto own = by_session_.find(session);
+    return own != by_session_.end() && own->second.contains(ino);
+}
+
+void LeaseTable::abandon_passive(SessionId session) {
+    abandoned_.insert(passive_.extract(session));
+}
+
+bool LeaseTable::take_abandoned(SessionId session, InodeId ino) {
+    const auto [from, to] = abandoned_.equal_range(session);
+    return std::any_of(from, to, [ino](auto& files) { return files.second.erase(ino) > 0; });
+}
+
+void LeaseTable::close_abandoned(InodeId ino) {
+    if (abandoned_.empty()) return;
+    for (const SessionId session : openers_of(ino)) {
+        if (take_abandoned(session, ino)) close_passive(session, ino);
     }
-    return result;
+}
+
+void LeaseTable::sweep_abandoned() {
+    for (size_t i = 0; i < kOpensPerSweep && !abandoned_.empty(); ++i) {
+        auto& [session, files] = *abandoned_.begin();
+        if (!files.empty()) close_passive(session, files.extract(files.begin()).value());
+        if (files.empty()) abandoned_.erase(abandoned_.begin());
+    }
+}
+
+// Nobody waits for it, so there is nobody to wake.
+void LeaseTable::close_passive(SessionId session, InodeId ino) {
+    Inode& inode = inodes_.at(ino);
+    inode.openers.erase(session);
+    count_ -= inode.holders.erase(session);
+    if (inode.holders.empty()) inode.mode = Lease::none;
+    forget_if_idle(ino);
+}
+
+std::vector<InodeId> LeaseTable::written(InodeId only) const {
+    const auto [from, to] =
+        only ? written_.equal_range(only) : std::pair(written_.begin(), written_.end());
+    return {from, to};
 }
 
 size_t LeaseTable::inodes_of(SessionId session) const {
-    const auto own = by_session_.find(session);
-    return own == by_session_.end() ? 0 : own->second.size();
+    const auto count_in = [session](const auto& sets) {
+        const auto own = sets.find(session);
+        return own == sets.end() ? size_t{0} : own->second.size();
+    };
+    return count_in(by_session_) + count_in(passive_);
 }
 
 std::vector<InodeId> LeaseTable::opened_by(SessionId session) const {

@@ -93,12 +93,27 @@ public:
     std::vector<SessionId> users(InodeId ino, FileUse use) const;
     void set_use(SessionId session, InodeId ino, FileUse use, bool uses);  // if it is an opener
 
+    // --- passive opens
+    // A session may cache more files than one turn of the loop can close. A *passive* open has only
+    // a read lease: no lock, use, recall or waiter. So opened_by() omits it, and it can be closed
+    // late. Any other call that changes the open, and any claim that waits, makes it ordinary
+    // again.
+    static constexpr size_t kOrdinaryOpensMin = 1'024, kOpensPerSweep = 16'384;
+    // Does nothing unless the open qualifies, and the session has many. Requires: it has no lock.
+    void make_passive(SessionId session, InodeId ino);
+    void make_ordinary(SessionId session, InodeId ino);
+    bool is_ordinary(SessionId session, InodeId ino) const;
+    // They are closed by sweep_abandoned(), or before a claim. Until then they may count as open.
+    void abandon_passive(SessionId session);
+    void sweep_abandoned();
+
     // --- the lease
     Lease held(SessionId session, InodeId ino) const;
     // A session other than `session` holds it in mode write.
     bool written_by_other(SessionId session, InodeId ino) const;
     // Requires: the session holds the lease.
     ChunkSpan span(SessionId session, InodeId ino) const;
+    bool has_waiters(InodeId ino) const;
     bool is_split(InodeId ino) const;  // its writers hold only parts of it
     // True if no other lease conflicts and no mutation is under way on it.
     bool grantable(SessionId session,
@@ -208,12 +223,18 @@ private:
         SessionId session, InodeId ino, uint64_t number, const wire::AttrT* shown, Nanos now);
     void wake(InodeId ino, Nanos now);
     void forget_if_idle(InodeId ino);
+    bool take_abandoned(SessionId session, InodeId ino);
+    void close_abandoned(InodeId ino);
+    void close_passive(SessionId session, InodeId ino);
 
     uint64_t last_number_;
     Outside outside_;
     std::map<InodeId, Inode> inodes_;
     std::set<std::pair<InodeId, SessionId>> recalled_;   // with a recall under way
-    std::map<SessionId, std::set<InodeId>> by_session_;  // opened or held
+    std::map<SessionId, std::set<InodeId>> by_session_;  // opened or held, but not passive
+    std::map<SessionId, std::set<InodeId>> passive_;
+    std::multimap<SessionId, std::set<InodeId>> abandoned_;
+    std::set<InodeId> written_;  // in mode write
     std::set<SessionId> dormant_;
     std::set<SessionId> cut_off_;
     uint64_t strangers_ = 0;

@@ -8,6 +8,7 @@
 
 #include "common/base/inode_flags.h"
 #include "common/base/planted_bug.h"
+#include "common/wire/bounds.h"
 #include "metad/service/sessions/conflicts.h"
 #include "metad/service/sessions/export_guard.h"
 
@@ -45,9 +46,17 @@ void describe_lease(Leader& leader, LiveSession& session, InodeId ino, wire::Met
     reply->grant_number = ++session.grants;
 }
 
+// The client's kernel serves the reads of that version.
+void omit_paged_data(uint64_t paged_version, wire::MetaReplyT* reply) {
+    reply->data_omitted = reply->lease == wire::LeaseMode::read && !reply->data.empty() &&
+                          paged_version != 0 && reply->attr->version == paged_version;
+    if (reply->data_omitted) reply->data.clear();
+}
+
 }  // namespace
 
 void FileLeases::open(SessionId id, const wire::OpenT& op, const Answer& answer) {
+    if (!op.batch.empty()) return open_batch(id, op, answer);
     const InodeId ino{op.ino};
     const bool writer = (op.flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
     const Task again = [=, this] { open(id, op, answer); };
@@ -63,6 +72,7 @@ void FileLeases::open(SessionId id, const wire::OpenT& op, const Answer& answer)
     };
     if (writer && programs_.defers(id, ino, FileUse::write, decided)) return;
     if (executes && programs_.defers(id, ino, FileUse::execute, decided)) return;
+    const bool is_new = !leader_.leases.is_ordinary(id, ino);
     // Registered before the recall, so that an unlink meanwhile keeps the data.
     leader_.leases.add_opener(id, ino, writer);
     if (writer) programs_.admit(id, ino, FileUse::write);
@@ -82,6 +92,8 @@ void FileLeases::open(SessionId id, const wire::OpenT& op, const Answer& answer)
         if (!is_allowed(id, ino, writer, answer)) return;  // it may have been moved
         reply.attr = std::make_unique<wire::AttrT>(*attr);
         complete_open(*session, ino, writer, &reply, shares);
+        if (is_new && reply.cacheable) leader_.leases.make_passive(id, ino);
+        omit_paged_data(op.paged_version, &reply);
         if (shown != nullptr && reply.lease == wire::LeaseMode::none)
             merge_shown(*shown, reply.attr.get());
         dress(leader_, id, &reply);
@@ -92,6 +104,48 @@ void FileLeases::open(SessionId id, const wire::OpenT& op, const Answer& answer)
     const Task claimed = [go] { go(nullptr); };
     if (writer) return claim_for_writing(id, ino, {}, claimed);
     leader_.leases.claim(id, ino, shares ? Claim::share : Claim::data, now, claimed);
+}
+
+void FileLeases::open_batch(SessionId id, const wire::OpenT& op, const Answer& answer) {
+    LiveSession* session = leader_.sessions.active(id);
+    if (session == nullptr) return answer(session_error(Errc::no_session, "the session was ended"));
+    if (op.batch.size() > kMaxOpensPerBatch)
+        return answer(session_error(Errc::inval, "too many files in one batch of opens"));
+    // Speculation would use up, or else evade, a key's limit on operations.
+    if (!leader_.format().has(Feature::shared_leases) || !may_cache(*session) ||
+        leader_.passes.is_limited(session->credential))
+        return answer(session_error(Errc::nfile, "this session may not open files ahead"));
+    const Task again = [=, this] { open_batch(id, op, answer); };
+    if (hold_back_.defers(again)) return;
+    ExportGuard guard(leader_, id);
+    wire::MetaReplyT reply;
+    for (uint32_t i = 0; i < op.batch.size(); ++i) {
+        const InodeId ino{op.batch[i].ino()};
+        const auto attr = leader_.state.inode(ino);
+        if (!attr || !is_free_to_read(id, *attr) || !guard.check_data(ino, false).is_ok()) continue;
+        wire::MetaReplyT& one = *reply.outcomes.emplace_back(std::make_unique<wire::MetaReplyT>());
+        one.op = i;
+        one.attr = std::make_unique<wire::AttrT>(*attr);
+        const bool is_new = !leader_.leases.is_ordinary(id, ino);
+        complete_open(*session, ino, false, &one, true);
+        if (is_new) leader_.leases.make_passive(id, ino);
+        omit_paged_data(op.batch[i].paged_version(), &one);
+        dress(leader_, id, &one);
+    }
+    answer(reply);
+}
+
+bool FileLeases::is_free_to_read(SessionId id, const wire::AttrT& file) const {
+    const InodeId ino{file.ino};
+    const LeaseTable& leases = leader_.leases;
+    return S_ISREG(file.mode) && file.nlink > 0 && file.size <= kChunkSize &&
+           leases.grantable(id, ino, Lease::read) && leases.held(id, ino) != Lease::write &&
+           leases.users(ino, FileUse::write).empty() && !leases.has_waiters(ino) &&
+           !directories_.is_covered(id, ino);
+}
+
+bool FileLeases::may_cache(const LiveSession& session) const {
+    return leader_.leases.count() < kCacheableLeases && memory_.may_cache(session.credential);
 }
 
 // Also recalls the attributes that others cache, and grants none meanwhile.
@@ -127,8 +181,7 @@ void FileLeases::complete_open(
         grant_lease(leader_, session.id, *reply->attr, mode, {});
     // The lock lease of a closed file would delay other sessions if its holder died.
     if (!shares) reply->lock_lease = locks_.opened(session, ino);
-    reply->cacheable =
-        shares && leases.count() < kCacheableLeases && memory_.may_cache(session.credential);
+    reply->cacheable = shares && may_cache(session);
     describe_lease(leader_, session, ino, reply);
     fill_layout(session.id, ino, writer && reply->lease == wire::LeaseMode::write, reply);
 }

@@ -3,6 +3,7 @@
 //
 //   F3  A partial write lease either lies wholly below the committed size, or covers everything
 //       from the chunk with the file's end onwards. So only one session grows the file.
+//   F8  A batch of opens recalls nothing and waits for no session. It skips such files.
 //
 // Leases are shared or split only from cluster format 2, because an older leader could not take
 // them over. An open revokes a write lease of the whole file, so its holder learns of the sharing.
@@ -57,6 +58,9 @@ public:
     RunningPrograms& programs() { return programs_; }
 
 private:
+    void open_batch(SessionId id, const wire::OpenT& op, const Answer& answer);
+    bool is_free_to_read(SessionId id, const wire::AttrT& file) const;
+    bool may_cache(const LiveSession& session) const;
     bool is_allowed(SessionId id, InodeId ino, bool writes, const Answer& refuse);
     void claim_for_writing(SessionId id, InodeId ino, ChunkSpan wanted, const Task& go);
     void fill_layout(SessionId id, InodeId ino, bool writable, wire::MetaReplyT* reply);

@@ -21,7 +21,7 @@ public:
     // With each tick. The answer: sessions that are to be ended.
     std::vector<SessionId> count(const Leader& leader, const LockService& locks);
     bool is_full(uint64_t credential) const { return held(credential) >= most; }
-    bool may_cache(uint64_t credential) const { return held(credential) < most / 4; }
+    bool may_cache(uint64_t credential) const { return held(credential) < most / 2; }
     bool is_over(uint64_t credential) const { return held(credential) > 2 * most; }
 
     uint64_t most = uint64_t{1} << 30;
