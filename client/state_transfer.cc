@@ -68,7 +68,7 @@ wire::SavedClientT StateTransfer::save() {
     save_handles(&state);
     for (const InodeId ino : mount_.locks.in_use()) {
         if (planted_bug("client.handover_drops_locks")) break;
-        for (const Lock& lock : mount_.locks.held(ino)) save_lock(ino, lock, false, &state);
+        for (const Lock& lock : mount_.locks.held(ino).all()) save_lock(ino, lock, false, &state);
     }
     for (const auto& [ino, lock] : mount_.lost_locks.all()) save_lock(ino, lock, true, &state);
     mount_.meta_.views.visit([&state](InodeId number, const Seen& seen, int64_t lookups) {
@@ -79,6 +79,8 @@ wire::SavedClientT StateTransfer::save() {
         saved.via = seen.via.value;
         saved.lookups = lookups;
     });
+    for (const PageVersions::Entry& pages : mount_.inodes_.page_versions().all())
+        state.page_versions.emplace_back(pages.ino.value, pages.version);
     state.losses = std::make_unique<wire::SavedLossesT>();
     mount_.inodes_.untold().save(state.losses.get());
     return state;
@@ -122,6 +124,8 @@ void StateTransfer::resume(const wire::SavedClientT& state) {
         const Seen seen{saved->view, InodeId{saved->ino}, InodeId{saved->via}};
         mount_.meta_.views.restore(InodeId{saved->number}, seen, saved->lookups);
     }
+    for (const wire::SavedPageVersion& pages : state.page_versions)
+        mount_.inodes_.page_versions().set(InodeId{pages.ino()}, pages.version());
     mount_.names.set_root(InodeId{state.root});
     if (state.losses) mount_.inodes_.untold().restore(*state.losses);
     if (state.losses && !state.session) {

@@ -43,6 +43,7 @@ public:
         forget_ = std::move(sweep);
         drop_ = std::move(drop);
     }
+    bool has_kernel() const { return bool(forget_); }
 
     using RaiseSize = std::function<void(InodeId, uint64_t size)>;
     void set_kernel_sizes(uint64_t page_bytes, RaiseSize raise) {

@@ -54,6 +54,12 @@ void Held::adopt_layout(const wire::MetaReplyT& reply) {
     layout.adopt(reply.grants);
 }
 
+void Held::learn_layout(const wire::GetLayoutT& asked, const wire::MetaReplyT& reply) {
+    layout.learn(asked.first, asked.count, reply.grants);
+    if (asked.first == 0 && std::exchange(inline_data_omitted, false))
+        inline_data.assign(reply.data.begin(), reply.data.end());
+}
+
 void Held::zero_inline(uint64_t from, uint64_t to) {
     to = std::min<uint64_t>(to, inline_data.size());
     if (from >= to) return;

@@ -65,6 +65,7 @@ struct Held {
     Attr attr;
     uint64_t truncate_generation = 0;
     bool is_inline = false;
+    bool inline_data_omitted = false;  // only under a read lease
     Layout layout;
     ReadCache cache;
     std::vector<InodeId> quota_accounts;  // whose byte quotas limit the file (quotas.h)
@@ -106,16 +107,17 @@ struct Held {
     }
     // The reply shows the layout from chunk 0 on, as far as it is there.
     void adopt_layout(const wire::MetaReplyT& reply);
+    // The next read must fetch the layout, and the inline data with it.
+    void omit_contents() {
+        layout = {};
+        inline_data_omitted = is_inline;
+    }
+    void learn_layout(const wire::GetLayoutT& asked, const wire::MetaReplyT& reply);
     void learn_quota(const wire::MetaReplyT& reply) {
         owner_quotas = reply.owner_quotas;
         quota_accounts.clear();
         for (const wire::QuotaRoom& room : reply.rooms) quota_accounts.emplace_back(room.root());
         if (!owner_quotas && reply.quota) quota_accounts.emplace_back(reply.quota->root());
-    }
-    // The change moves the file between quotas, so the leader decides it, by the committed size.
-    bool changes_quota(const SetAttrs& attrs) const {
-        return owner_quotas && (attrs.uid.value_or(attr.uid) != attr.uid ||
-                                attrs.gid.value_or(attr.gid) != attr.gid);
     }
     // Chunks have gone: another client has cut the file, or we have.
     void forget_chunks() {

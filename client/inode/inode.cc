@@ -57,6 +57,7 @@ void Inode::adopt_grant(const wire::MetaReplyT& reply, bool shared) {
     if (again) return;
     held->written_end = held->attr.size;
     if (held->is_inline) held->inline_data.assign(reply.data.begin(), reply.data.end());
+    if (reply.data_omitted) held->omit_contents();
 }
 
 void Inode::end_lease() {

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <deque>
+#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -60,7 +61,7 @@ struct Opens {
     bool reopened = false;      // and then opened for appending again
     bool asking = false;
     uint32_t asked_flags = 0;  // of the Open that is under way
-    std::deque<Task> waiting;
+    std::list<Task> waiting;   // an empty deque would allocate
 
     bool wanted() const { return handles > 0 || pending > 0 || keeps_locks; }
     void count(const Handle& file);  // one more
@@ -144,7 +145,8 @@ struct Inode {
     const std::shared_ptr<CacheBudget> cache_budget;
     bool lost = false;  // its session has ended: everything answers Errc::io [21]
 
-    bool unsettled = false;  // another writer has left InodeFlags::kOverwriting
+    bool unsettled = false;     // another writer has left InodeFlags::kOverwriting
+    bool opened_ahead = false;  // by DirectoryPrefetch, and by no program yet
     Opens opens;
     Lease lease;
     LeaseUse use;
@@ -153,7 +155,7 @@ struct Inode {
     KernelPages pages;
 
     uint64_t serial = 0;  // rises when the data known here is void: what is fetched is not kept
-    std::deque<LeaseWaiter> waiters;
+    std::list<LeaseWaiter> waiters;
     bool exclusive = false;
     bool exclusive_began = false;  // that operation is past its flush
     bool resizing = false;         // and waits for the leader to set the size

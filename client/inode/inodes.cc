@@ -6,13 +6,11 @@
 #include <utility>
 
 namespace lumeofs::client {
-namespace {
 
-constexpr uint64_t kCachedFileBytesMax = uint64_t{64} << 20;
-// Estimates of the memory that a cached file takes.
-constexpr uint64_t kBytesPerCachedFile = 3'072, kBytesPerCachedChunk = 512;
-
-}  // namespace
+Inodes::Inodes(std::shared_ptr<CacheBudget> read_budget, MetadataBudget& metadata_budget)
+    : cache_budget_(std::move(read_budget)),
+      cached_(metadata_budget, cache_budget_, [this](InodeId ino) { evict(ino); }),
+      page_versions_(metadata_budget) {}
 
 Inodes::~Inodes() {
     // An inode and its waiters keep each other alive: break the cycle.
@@ -31,14 +29,16 @@ Inodes::~Inodes() {
 
 InodePtr Inodes::find(InodeId ino) const {
     auto it = inodes_.find(ino);
-    if (it != inodes_.end()) return it->second;
-    const auto cached = cached_.find(ino);
-    return cached == cached_.end() ? nullptr : cached->second->inode;
+    return it != inodes_.end() ? it->second : cached_.find(ino);
+}
+
+bool Inodes::tracks(InodeId ino) const {
+    return inodes_.contains(ino) || cached_.contains(ino) || cuts_.contains(ino);
 }
 
 InodePtr Inodes::obtain(InodeId ino) {
     InodePtr& inode = inodes_[ino];
-    if (!inode) inode = take_cached(ino);
+    if (!inode) inode = cached_.take(ino);
     if (!inode) inode = unlisted(ino);
     return inode;
 }
@@ -46,13 +46,13 @@ InodePtr Inodes::obtain(InodeId ino) {
 void Inodes::forget(const InodePtr& inode) {
     if (find(inode->ino) != inode) return;
     given_up(inode->ino);
-    take_cached(inode->ino);
+    cached_.take(inode->ino);
     inodes_.erase(inode->ino);
 }
 
 void Inodes::lose(const InodePtr& inode) {
     inode->lost = true;
-    take_cached(inode->ino);
+    cached_.take(inode->ino);
     inodes_.erase(inode->ino);
 }
 
@@ -64,23 +64,8 @@ Inodes::Table Inodes::lose_all() {
 }
 
 void Inodes::cache(const InodePtr& inode, Nanos now) {
-    const Held& held = *inode->held;
-    const uint64_t chunks = held.layout.chunks.size() + held.layout.holes.size();
-    const uint64_t bytes =
-        kBytesPerCachedFile + held.inline_data.size() + chunks * kBytesPerCachedChunk;
+    cached_.add(inode, now);
     inodes_.erase(inode->ino);
-    cached_[inode->ino] = by_age_.insert(by_age_.end(), {inode, now, bytes});
-    cached_bytes_ += bytes;
-    while (cached_bytes_ > kCachedFileBytesMax) evict(by_age_.front().inode->ino);
-}
-
-InodePtr Inodes::take_cached(InodeId ino) {
-    const auto entry = cached_.extract(ino);
-    if (!entry) return nullptr;
-    InodePtr inode = entry.mapped()->inode;
-    cached_bytes_ -= entry.mapped()->bytes;
-    by_age_.erase(entry.mapped());
-    return inode;
 }
 
 void Inodes::evict(InodeId ino) {
@@ -90,22 +75,18 @@ void Inodes::evict(InodeId ino) {
     on_evicted(inode);
 }
 
-void Inodes::evict_older(Nanos than) {
-    while (!by_age_.empty() && by_age_.front().since < than) evict(by_age_.front().inode->ino);
-}
-
+// The leader repeats no earlier grant after an Attach, so creates under way are not in doubt.
 void Inodes::drop_cached() {
-    while (!by_age_.empty() && !planted_bug("client.cached_survives_attach")) {
-        const InodePtr inode = by_age_.front().inode;
+    if (planted_bug("client.cached_survives_attach")) return;
+    for (const InodePtr& inode : cached_.take_all()) {
         inode->end_lease();
         inode->lost = true;
-        forget(inode);
     }
 }
 
 Attr Inodes::overlaid(Attr attr) const {
-    const InodePtr inode = find(attr.ino);
-    return inode ? inode->overlaid(std::move(attr)) : attr;
+    const auto active = inodes_.find(attr.ino);  // a cached file has no changes
+    return active != inodes_.end() ? active->second->overlaid(std::move(attr)) : attr;
 }
 
 void Inodes::learn(const wire::MetaReplyT& reply) {
@@ -127,7 +108,7 @@ void Inodes::doubt_attr(InodeId ino, bool back) {
 }
 
 void Inodes::doubt_all() {
-    evict_older(INT64_MAX);
+    cached_.doubt_all();
     for (const auto& [ino, inode] : inodes_) doubt_attr(ino);
 }
 

@@ -12,13 +12,14 @@
 #pragma once
 
 #include <functional>
-#include <list>
 #include <map>
 #include <memory>
 #include <set>
 #include <vector>
 
+#include "client/inode/closed_files.h"
 #include "client/inode/inode.h"
+#include "client/inode/page_versions.h"
 #include "client/inode/untold_losses.h"
 
 namespace lumeofs::client {
@@ -27,7 +28,7 @@ class Inodes {
 public:
     using Table = std::map<InodeId, InodePtr>;
 
-    explicit Inodes(std::shared_ptr<CacheBudget> budget) : cache_budget_(std::move(budget)) {}
+    Inodes(std::shared_ptr<CacheBudget> read_budget, MetadataBudget& metadata_budget);
     ~Inodes();
     Inodes(const Inodes&) = delete;
     Inodes& operator=(const Inodes&) = delete;
@@ -35,6 +36,8 @@ public:
     // Copied by whoever calls back: the table may change meanwhile.
     const Table& all() const { return inodes_; }
     InodePtr find(InodeId ino) const;  // null if it is neither open nor cached
+    // It is open or cached, or is being cut.
+    bool tracks(InodeId ino) const;
     InodePtr unlisted(InodeId ino) const { return std::make_shared<Inode>(ino, cache_budget_); }
     InodePtr obtain(InodeId ino);
     void forget(const InodePtr& inode);
@@ -44,7 +47,8 @@ public:
 
     // --- cached files
     void cache(const InodePtr& inode, Nanos now);
-    void evict_older(Nanos than);
+    bool has_room_to_open_ahead() const { return cached_.has_room_to_open_ahead(); }
+    void evict_older(Nanos than) { cached_.evict_older(than); }
     void drop_cached();  // without telling the leader
     // The file is active again, and is to be closed at the leader.
     std::function<void(const InodePtr&)> on_evicted;
@@ -65,6 +69,7 @@ public:
     void skip_handles_to(HandleId last) { last_handle_ = last; }
     void restore_handle(const HandlePtr& handle) { handles_[handle->id] = handle; }
 
+    PageVersions& page_versions() { return page_versions_; }
     UntoldLosses& untold() { return untold_; }
     const UntoldLosses& untold() const { return untold_; }
     bool any_unwritten() const;  // a file is dirty, or has lost data
@@ -83,20 +88,12 @@ private:
         std::vector<Task> waiting;
     };
 
-    struct Cached {
-        InodePtr inode;
-        Nanos since = 0;
-        uint64_t bytes = 0;
-    };
-
-    InodePtr take_cached(InodeId ino);  // null if it is not cached
     void evict(InodeId ino);
 
     std::shared_ptr<CacheBudget> cache_budget_;
     Table inodes_;
-    std::list<Cached> by_age_;
-    std::map<InodeId, std::list<Cached>::iterator> cached_;
-    uint64_t cached_bytes_ = 0;
+    mutable ClosedFiles cached_;  // a lookup may expand a file
+    PageVersions page_versions_;
     std::map<HandleId, HandlePtr> handles_;
     HandleId last_handle_ = 0;
     int creates_ = 0;             // under way

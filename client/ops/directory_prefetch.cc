@@ -7,68 +7,157 @@
 #include <utility>
 
 #include "common/base/planted_bug.h"
+#include "common/wire/bounds.h"
 
 namespace lumeofs::client {
 namespace {
 
-constexpr size_t kListedFilesMax = 32'768;  // then all are forgotten
 constexpr size_t kFilesAhead = 16;
 constexpr uint64_t kPrefetchedBytesMax = uint64_t{256} << 10;
+constexpr size_t kOpensPerBatchEarned = 8;
+constexpr size_t kExaminedPerBatch = 256;
+// Most listings lead to no open, so they get only a part of the budget.
+constexpr uint64_t kListingsShare = 8, kListingsBytesMin = 16 * 1024;
 
 }  // namespace
 
+DirectoryPrefetch::DirectoryPrefetch(
+    MetadataBudget& budget, KnownNames& names, Inodes& inodes, OpenFiles& files, Reader& reader)
+    : names_(names),
+      inodes_(inodes),
+      files_(files),
+      reader_(reader),
+      account_(budget, [this](uint64_t bytes) { evict(bytes); }) {
+    names_.on_listing_kept = [this](const auto& page, uint64_t cookie) { learn(page, cookie); };
+}
+
+// --- listings
+
 Done<DirPage> DirectoryPrefetch::listing(InodeId dir, Done<DirPage> done) {
-    if (ViewNumbers::is_view(dir) || planted_bug("client.no_directory_prefetch")) return done;
+    if (ViewNumbers::is_view(dir)) return done;
     return [this, dir, done = std::move(done)](Result<DirPage> page) {
         if (!page) return done(std::move(page));
-        if (listed_.size() >= kListedFilesMax) {
-            listed_.clear();
-            positions_.clear();
-        }
         for (const DirEntry& entry : page->entries) {
             if (entry.type != S_IFREG >> 12) continue;
-            positions_[entry.ino] = listed_.size();
-            listed_.push_back({entry.ino, {dir, entry.name}, Use::none});
+            add(dir, entry.ino);
+            if (File* file = listed_.find(entry.ino)) file->use = Use::none;
         }
         done(std::move(page));
     };
 }
 
-void DirectoryPrefetch::opened(InodeId ino) {
-    const auto found = positions_.extract(ino);
-    if (!found) return;
-    const size_t position = found.mapped();
-    const bool in_order = std::exchange(expected_, position + 1) == position;
-    const bool was_prefetched =
-        std::exchange(listed_[position].use, Use::opened) == Use::prefetched;
-    if (in_order || was_prefetched) credit_ = std::min(credit_ + 2, 2 * kFilesAhead);
-    const InodeId dir = listed_[position].place.parent;
-    if (!names_.counts({}) || !names_.attr(dir)) return;  // it is being changed
-    const size_t end = std::min(listed_.size(), position + 1 + kFilesAhead);
-    for (size_t i = position + 1; i < end && credit_ > 0 && listed_[i].place.parent == dir; ++i) {
-        Listed& next = listed_[i];
-        if (next.use != Use::none) continue;
-        next.use = Use::prefetched;
-        --credit_;
-        if (names_.attr(next.ino)) {
-            fetch(next.ino);
-        } else {
-            names_.lookup({}, dir, next.place.name, [this, file = next.ino](const MetaAnswer&) {
-                fetch(file);
-            });
-        }
+// This includes the listings that lookups cause, so a program may take its names from elsewhere.
+void DirectoryPrefetch::learn(const wire::MetaReplyT& page, uint64_t cookie) {
+    const InodeId dir{page.attr->ino};
+    if (ViewNumbers::is_view(dir)) return;
+    const Directory* old = directories_.find(dir);
+    if (cookie == 0 && old && old->version != page.attr->version) forget(dir);
+    for (const auto& entry : page.entries) {
+        if (entry->type == S_IFREG >> 12) add(dir, InodeId{entry->ino});
+    }
+    if (Directory* now = directories_.find(dir); now && cookie == 0)
+        now->version = page.attr->version;
+}
+
+uint64_t DirectoryPrefetch::bytes_of(const Directory& directory) {
+    if (directory.files.empty()) return 0;
+    return DenseTable<Directory>::kBytesPerRow + directory.files.capacity() * sizeof(InodeId) +
+           directory.files.size() * DenseTable<File>::kBytesPerRow;
+}
+
+void DirectoryPrefetch::add(InodeId dir, InodeId ino) {
+    if (const File* known = listed_.find(ino); known && known->directory == dir) return;
+    const uint64_t most = std::max(kListingsBytesMin, account_.budget().limit() / kListingsShare);
+    if (account_.bytes() > most) {
+        const InodeId victim = directories_[random_.below(directories_.size())].ino;
+        if (victim == dir) return;  // a huge directory keeps its beginning
+        forget(victim);
+    }
+    if (!directories_.contains(dir)) directories_.put({dir});
+    Directory& directory = *directories_.find(dir);
+    const uint64_t before = bytes_of(directory);
+    listed_.put({ino, dir, static_cast<uint32_t>(directory.files.size())});
+    directory.files.push_back(ino);
+    account_.add(bytes_of(directory) - before);
+}
+
+void DirectoryPrefetch::forget(InodeId dir) {
+    const std::optional<Directory> directory = directories_.take(dir);
+    if (!directory) return;
+    account_.remove(bytes_of(*directory));
+    for (const InodeId ino : directory->files) {
+        if (const File* file = listed_.find(ino); file && file->directory == dir) listed_.take(ino);
     }
 }
 
-void DirectoryPrefetch::fetch(InodeId ino) {
+void DirectoryPrefetch::evict(uint64_t bytes) {
+    const uint64_t target = account_.bytes() - std::min(account_.bytes(), bytes);
+    while (account_.bytes() > target) forget(directories_[random_.below(directories_.size())].ino);
+}
+
+// --- opens
+
+void DirectoryPrefetch::opened(InodeId ino) {
+    const InodePtr inode = inodes_.find(ino);
+    const bool is_first = inode && (std::exchange(inode->opened_ahead, false) || !inode->held);
+    File* file = listed_.find(ino);
+    if (!file || planted_bug("client.no_directory_prefetch")) return;
+    Directory& directory = *directories_.find(file->directory);
+    if (!names_.counts({}) || !names_.attr(directory.ino)) return;  // it is being changed
+    if (directory.first_opens < kOpensPerBatchEarned) directory.next_in_batch = file->position;
+    const std::vector<InodeId> predicted = predict(directory, *file);
+    if (is_first && ++directory.first_opens % kOpensPerBatchEarned == 0) open_batch(directory);
+    for (const InodeId next : predicted) fetch(next);
+}
+
+bool DirectoryPrefetch::is_small(InodeId ino) const {
     const std::optional<Attr> attr = names_.attr(ino);
-    if (!attr || attr->size > kPrefetchedBytesMax || inodes_.find(ino)) return;
+    return attr && attr->size <= kPrefetchedBytesMax;
+}
+
+void DirectoryPrefetch::open_batch(Directory& directory) {
+    if (!files_.may_open_ahead()) return;
+    std::vector<InodeId> batch;
+    size_t left = std::min(directory.files.size(), kExaminedPerBatch);
+    for (; left > 0 && batch.size() < kMaxOpensPerBatch; --left) {
+        const InodeId ino = directory.files[directory.next_in_batch++ % directory.files.size()];
+        if (inodes_.tracks(ino) || !is_small(ino) || names_.log().position_of(ino) != 0) continue;
+        if (std::ranges::find(batch, ino) == batch.end()) batch.push_back(ino);
+    }
+    if (!batch.empty()) files_.open_ahead(batch);
+}
+
+// The files to read ahead.
+std::vector<InodeId> DirectoryPrefetch::predict(Directory& directory, File& opened) {
+    std::vector<InodeId> predicted;
+    const Use before = std::exchange(opened.use, Use::opened);
+    if (before == Use::opened) return predicted;
+    const size_t position = opened.position;
+    const bool in_order = std::exchange(directory.expected, position + 1) == position;
+    if (in_order || before == Use::prefetched) credit_ = std::min(credit_ + 2, 2 * kFilesAhead);
+    const size_t end = std::min(directory.files.size(), position + 1 + kFilesAhead);
+    for (size_t i = position + 1; i < end && credit_ > 0; ++i) {
+        File* next = listed_.find(directory.files[i]);
+        if (!next || next->use != Use::none || !names_.cache().has_attr(next->ino)) continue;
+        next->use = Use::prefetched;
+        --credit_;
+        predicted.push_back(next->ino);
+    }
+    return predicted;
+}
+
+void DirectoryPrefetch::fetch(InodeId ino) {
+    const InodePtr known = inodes_.find(ino);
+    if (!is_small(ino) || (known && !known->opened_ahead)) return;
     files_.open(
-        {}, ino, OpenMode::kDirect | OpenMode::kInternal, [this, ino](const Result<Opened>& file) {
+        {}, ino, OpenMode::kDirect | OpenMode::kInternal, [this](const Result<Opened>& file) {
             if (!file) return;
-            const InodePtr inode = inodes_.find(ino);
-            if (inode && !inode->opens.cacheable) credit_ = 0;  // this leader shares no read leases
-            if (inode && inode->lease.held() && !inode->lease.writes() && !inode->held->small())
+            const InodePtr inode = inodes_.handle(file->handle)->inode;
+            const File* listed = listed_.find(inode->ino);
+            inode->opened_ahead = listed && listed->use == Use::prefetched;
+            if (!inode->opens.cacheable) credit_ = 0;  // this leader shares no read leases
+            if (inode->lease.mode() == wire::LeaseMode::read && !inode->held->small() &&
+                !files_.kernel_pages_hold(*inode))
                 reader_.prefetch(inode, 0, std::min(inode->held->size, kPrefetchedBytesMax));
             files_.release(file->handle);
         });

@@ -1,16 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-// DirectoryPrefetch: when a program reads the files of a directory that it has listed, as tar, cp
-// and grep do, the next small files are opened and read ahead in parallel.
+// DirectoryPrefetch: prepares the small files of a listed directory whose files are being read.
 //
-// These are ordinary opens, so leases keep the data coherent. Only files whose attributes are
-// cached are opened: no other client is writing those. Each prefetch costs one *credit*, and each
-// correct prediction earns two, so random access soon stops it. single-thread: the loop.
+// In any order, as a data loader reads: every eighth file that programs open pays for one request
+// that opens 64 more. Their data is not fetched.
+//
+// In the order of the listing, as tar, cp and grep read: the next files are also read ahead. Each
+// costs one *credit*, and each correct prediction earns two, so random access soon stops it.
+//
+// Leases keep the results coherent, so a listing here may be outdated. Only files whose attributes
+// are cached are opened: no other client is writing those. single-thread: the loop.
 #pragma once
 
-#include <string>
-#include <unordered_map>
 #include <vector>
 
+#include "client/base/dense_table.h"
 #include "client/ops/open_files.h"
 #include "client/ops/reader.h"
 
@@ -18,8 +21,11 @@ namespace lumeofs::client {
 
 class DirectoryPrefetch {
 public:
-    DirectoryPrefetch(KnownNames& names, Inodes& inodes, OpenFiles& files, Reader& reader)
-        : names_(names), inodes_(inodes), files_(files), reader_(reader) {}
+    DirectoryPrefetch(MetadataBudget& budget,
+                      KnownNames& names,
+                      Inodes& inodes,
+                      OpenFiles& files,
+                      Reader& reader);
 
     // The result records a page of a listing and passes it on.
     Done<DirPage> listing(InodeId dir, Done<DirPage> done);
@@ -27,22 +33,40 @@ public:
 
 private:
     enum class Use : uint8_t { none, prefetched, opened };
-    struct Listed {
+    struct File {
         InodeId ino;
-        Location place;
+        InodeId directory;
+        uint32_t position = 0;  // in its `files`
         Use use = Use::none;
     };
+    struct Directory {
+        InodeId ino;
+        std::vector<InodeId> files = {};  // regular ones, in the order of the listing
+        uint64_t version = 0;             // at the first page
+        size_t expected = SIZE_MAX;       // the position after the last one opened
+        size_t first_opens = 0;           // of files that were not cached, or only opened ahead
+        size_t next_in_batch = 0;         // a position
+    };
 
+    static uint64_t bytes_of(const Directory& directory);
+    void learn(const wire::MetaReplyT& page, uint64_t cookie);
+    void add(InodeId dir, InodeId ino);
+    void forget(InodeId dir);
+    void evict(uint64_t bytes);
+    bool is_small(InodeId ino) const;
+    void open_batch(Directory& directory);
+    std::vector<InodeId> predict(Directory& directory, File& opened);
     void fetch(InodeId ino);
 
     KnownNames& names_;
     Inodes& inodes_;
     OpenFiles& files_;
     Reader& reader_;
-    std::vector<Listed> listed_;  // regular files, in the order of their listings
-    std::unordered_map<InodeId, size_t> positions_;  // in listed_
-    size_t expected_ = SIZE_MAX;                     // the position after the last one opened
+    DenseTable<Directory> directories_;
+    DenseTable<File> listed_;  // a file with several links belongs to the directory listed last
     size_t credit_ = 0;
+    Prng random_{0};
+    MetadataBudget::Account account_;
 };
 
 }  // namespace lumeofs::client

@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/planted_bug.h"
+
 namespace lumeofs::client {
 namespace {
 
@@ -18,7 +20,7 @@ constexpr Nanos kGatherReleases = 5 * kMillisecond;
 constexpr Nanos kCachedFor = 10 * kMinute;
 constexpr uint64_t kCachedSizeMax = kChunkSize;
 constexpr size_t kLingeringMax = 1024;
-constexpr size_t kKernelPagesNoted = 16 * 1024;
+constexpr Nanos kPauseAfterRefusedBatch = 10 * kSecond;
 
 bool wants_write(uint32_t flags) { return (flags & OpenMode::kAccess) != 0; }
 
@@ -71,6 +73,39 @@ void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Ope
     });
 }
 
+bool OpenFiles::may_open_ahead() const {
+    return lingers_ && loop_.now() >= no_batches_until_ && inodes_.has_room_to_open_ahead();
+}
+
+void OpenFiles::open_ahead(const std::vector<InodeId>& files) {
+    wire::OpenT op;
+    std::vector<InodePtr> batch;
+    for (const InodeId ino : files) {
+        Opens& opens = batch.emplace_back(inodes_.obtain(ino))->opens;
+        batch.back()->opened_ahead = true;
+        ++opens.pending;
+        opens.ask([&] { op.batch.emplace_back(ino.value, paged_version(ino)); });  // runs at once
+    }
+    meta_.session_request(std::move(op), [this, batch](const MetaAnswer& answer) {
+        if (!answer.status.is_ok()) no_batches_until_ = loop_.now() + kPauseAfterRefusedBatch;
+        for (const auto& outcome : answer.reply.outcomes) {
+            if (outcome->op >= batch.size() || !outcome->attr || batch[outcome->op]->lost) continue;
+            const InodePtr& inode = batch[outcome->op];
+            inode->opens.registered = inode->opens.cacheable = true;
+            meta_.observe_time(outcome->attr->ctime_ns);
+            // The attributes would lack a change that was logged meanwhile.
+            if (names_.log().position_of(inode->ino) == 0) leases_.take(inode, 0, *outcome);
+        }
+        for (const InodePtr& inode : batch) {
+            // An earlier try may have opened a file that this one has skipped.
+            inode->opens.registered |= answer.tries > 1 && !inode->lost;
+            --inode->opens.pending;
+            inode->opens.answered();
+            leases_.advance(inode);
+        }
+    });
+}
+
 void OpenFiles::reopen(const InodePtr& inode, const StatusDone& done) {
     const bool writer = inode->opens.writers > 0, executes = inode->opens.execution.handles > 0;
     inode->opens.ask([=, this] {
@@ -116,6 +151,8 @@ void OpenFiles::make_known(const InodePtr& inode, uint32_t flags, StatusDone don
         op.flags = (writer ? kOpenWrite : kOpen) | (executes ? kOpenExecute : 0);
         inode->opens.asked_flags = op.flags;
         op.shares = true;
+        const bool for_pages = !opens_direct(flags) || (flags & OpenMode::kInternal) != 0;
+        if (!writer && for_pages) op.paged_version = paged_version(inode->ino);
         const uint64_t times = inode->lease.times_given_back();
         meta_.session_request(op, [=, this, is_own = inode->dirty()](const MetaAnswer& answer) {
             if (answer.status.is_ok() && !inode->lost) {
@@ -217,9 +254,17 @@ void OpenFiles::prepare(const HandlePtr& file, const Caller& caller, StatusDone 
 // new version, our own too, so that it does not matter what happened to the file in between.
 // A read that is to move the atime must come here.
 bool OpenFiles::kernel_pages_hold(const Inode& inode) const {
-    auto it = kernel_pages_.find(inode.ino);
-    return it != kernel_pages_.end() && leases_.knows_attr(inode) && !inode.dirty() &&
-           it->second == inode.held->attr.version && !attributes_.atimes().is_due(inode.held->attr);
+    const uint64_t version = inodes_.page_versions().of(inode.ino);
+    return version != 0 && leases_.knows_attr(inode) && !inode.dirty() &&
+           (version == inode.held->attr.version || planted_bug("client.pages_of_any_version")) &&
+           !attributes_.atimes().is_due(inode.held->attr);
+}
+
+// The version at which an open needs no inline data, because no read is expected. 0: none.
+uint64_t OpenFiles::paged_version(InodeId ino) const {
+    const uint64_t version = pages_.has_kernel() ? inodes_.page_versions().of(ino) : 0;
+    const std::optional<Attr> attr = version != 0 ? names_.attr(ino) : std::nullopt;
+    return attr && attributes_.atimes().is_due(*attr) ? 0 : version;
 }
 
 // At the end of a handle whose reads went through the kernel's pages.
@@ -228,12 +273,8 @@ void OpenFiles::note_kernel_pages(const Handle& file) {
     const bool one_version = leases_.knows_attr(inode) && !inode.dirty() &&
                              file.serial_at_open == inode.serial &&
                              file.version_at_open == inode.held->attr.version;
-    if (!one_version) {
-        kernel_pages_.erase(inode.ino);
-        return;
-    }
-    if (kernel_pages_.size() >= kKernelPagesNoted) kernel_pages_.clear();
-    kernel_pages_[inode.ino] = inode.held->attr.version;
+    if (!one_version) return inodes_.page_versions().forget(inode.ino);
+    inodes_.page_versions().set(inode.ino, inode.held->attr.version);
 }
 
 void OpenFiles::create(const Caller& caller,
@@ -350,8 +391,10 @@ void OpenFiles::close_if_unused(const InodePtr& inode) {
 void OpenFiles::close(const InodePtr& inode, bool may_linger) {
     if (inodes_.find(inode->ino) == inode) inodes_.obtain(inode->ino);  // it is no longer cached
     flusher_.skip_empty_commit(*inode);
-    // An unlinked file counts towards its quotas until it is released.
-    if (inode->held && inode->held->attr.nlink == 0 && !inode->held->quota_accounts.empty())
+    // An unlinked file counts towards its quotas until it is released. Small logged ones go
+    // together.
+    if (inode->held && inode->held->attr.nlink == 0 && !inode->held->quota_accounts.empty() &&
+        (!inode->unwritten.goes_with_names || inode->held->size > WriteBuffer::kPieceBytes))
         may_linger = false;
     if (inode->lease.writes() && (inode->dirty() || inode->held->ends_with_commit())) {
         // A log that is opened for each line is written back once per kLinger.

@@ -44,6 +44,10 @@ public:
                 uint32_t flags,
                 Done<Opened> done);
     void open(const Caller& caller, InodeId ino, uint32_t flags, Done<Opened> done);
+    // Takes the read leases of files that programs may open soon, in one request, and caches them.
+    // Requires: may_open_ahead(); no file is tracked by Inodes or has entries in the name log.
+    void open_ahead(const std::vector<InodeId>& files);
+    bool may_open_ahead() const;
     // Tells the leader of a file whose handles a crashed client has left. `done` comes before
     // the lease is used.
     void reopen(const InodePtr& inode, const StatusDone& done);
@@ -52,6 +56,8 @@ public:
         if (file.writer) file.inode->opens.maybe_closed = true;
     }
     void release(HandleId id);
+    bool kernel_pages_hold(const Inode& inode) const;
+    void kernel_forgot(InodeId ino) { inodes_.page_versions().forget(ino); }
     // The leader asks whether the file is being executed, or is open for writing (F7).
     void report_use(const wire::RecallT& question, bool has_waited = false);
     // A program that has lost a lock closes that file and opens it anew. Its open may overtake the
@@ -82,7 +88,7 @@ private:
     void linger(const InodePtr& inode);
     void run_lingering();
     void send_releases();
-    bool kernel_pages_hold(const Inode& inode) const;
+    uint64_t paged_version(InodeId ino) const;
     void note_kernel_pages(const Handle& file);
 
     Loop& loop_;
@@ -96,7 +102,7 @@ private:
     Locks& locks_;
     Pages& pages_;
     SizeWatch sizes_{loop_, names_, inodes_, pages_};
-    std::map<InodeId, uint64_t> kernel_pages_;  // version of the pages that the kernel has
+    Nanos no_batches_until_ = 0;  // the leader has refused one
     bool lingers_ = true;
     std::multimap<Nanos, InodePtr> lingering_;  // by when the leader is told of the close
     std::vector<InodePtr> to_release_;          // gathered for one Release

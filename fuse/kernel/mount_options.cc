@@ -152,6 +152,12 @@ constexpr Number kNumbers[] = {
     {"timeo", 1, 86'400, "timeout in seconds for `soft`", &Client::timeo, kSecond},
     {"read_ahead_mb", 0, 1'024, "read-ahead memory per file", &Client::read_ahead_max, kMegabyte},
     {"cache_mb", 1, 65'536, "total read-ahead memory", &Client::cache_limit, kMegabyte},
+    {"metadata_cache_mb",
+     1,
+     65'536,
+     "memory for cached names, attributes and closed files",
+     &Client::metadata_cache_limit,
+     kMegabyte},
     {"dirty_mb", 1, 4'096, "memory for buffered writes", &Client::dirty_limit, kMegabyte},
 };
 

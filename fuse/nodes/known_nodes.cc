@@ -38,6 +38,11 @@ size_t KnownNodes::Hash::operator()(const Place& place) const {
            std::hash<InodeId>()(place.parent) * 0x9e3779b97f4a7c15;
 }
 
+uint64_t KnownNodes::bytes() const {
+    constexpr uint64_t kPerEntry = 48;  // number, links, bucket and rounding
+    return nodes_.size() * (sizeof(Node) + kPerEntry) + at_.size() * (sizeof(Place) + kPerEntry);
+}
+
 InodeId KnownNodes::at(const Place& place) const {
     const auto there = at_.find(place);
     return there == at_.end() ? InodeId{} : there->second;

@@ -74,6 +74,7 @@ public:
     std::optional<client::Attr> removed(InodeId ino) const;
     std::vector<uint64_t> directories(size_t most) const;  // that have a place
     size_t size() const { return nodes_.size() + stand_ins_.size(); }
+    uint64_t bytes() const;  // an estimate
 
     // To be named at `place`. It is there until forget().
     InodeId add_stand_in(InodeId directory, const Place& place);

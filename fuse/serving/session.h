@@ -78,12 +78,14 @@ public:
     // The kernel has got the inode under this name, or has forgotten it so many times.
     void named(const client::Attr& attr, const Place& place) {
         known_nodes_.named(attr, place);
+        vfs_.set_kernel_node_bytes(known_nodes_.bytes());
         vfs_.kernel_counts(attr.ino, 1);
         if (ledger_ && S_ISDIR(attr.mode) && client::ViewNumbers::is_view(attr.ino))
             ledger_->view_counted(attr.ino);
     }
     void forgotten(fuse_ino_t number, uint64_t count) {
         known_nodes_.forget(InodeId{number}, count);
+        vfs_.set_kernel_node_bytes(known_nodes_.bytes());
         vfs_.kernel_counts(InodeId{number}, -static_cast<int64_t>(count));
         if (ledger_ && client::ViewNumbers::is_view(InodeId{number}))
             ledger_->view_counted(InodeId{number});
@@ -145,6 +147,11 @@ public:
     }
     // Runs `then` once `request->call` is set.
     void with_call(const RequestPtr& request, Task then);
+    // Answers from a permission lease if the kernel only checks permissions.
+    void getattr(const RequestPtr& request,
+                 InodeId ino,
+                 client::HandleId handle,
+                 client::Done<client::Attr> done);
     Task after_earlier(Task done);  // requests that the kernel has made by then go first
     // The kernel is to ask again. It waits for no lock of a directory for this.
     void forget_attributes(InodeId node);

@@ -327,6 +327,7 @@ void Keepers::tick() {
         }
     }
     watch_quota();
+    watch_loans(cluster_, kept_.loans);
     kept_.deploys.forget_lapsed(cluster_);
 }
 
@@ -344,6 +345,8 @@ void Keepers::start_programs(size_t client) {
             return std::make_unique<Filler>(all..., shared_.owner_quotas);
         };
         add(shared_.quotas, filler, kept_);
+        const auto borrower = [&](auto&&... all) { return make_borrower(all..., seed_ % 3 == 0); };
+        add(shared_.quotas, borrower, kept_);
         const auto trasher = [](auto&&... all) { return std::make_unique<Trasher>(all...); };
         add(shared_.trash, trasher, kept_);
         add(shared_.launchers, make_launcher, kept_);
@@ -359,6 +362,8 @@ void Keepers::start_programs(size_t client) {
     add(shared_.appenders, make_appender, kept_);
     add(shared_.pollers, make_spooler, spools_);
     add(shared_.pollers, make_poller, spools_);
+    add(shared_.loaders, make_curator, data_sets_);
+    add(shared_.loaders, make_loader, data_sets_);
 }
 
 void Keepers::watch_quota() {

@@ -6,6 +6,7 @@
 //                before, nothing that was begun after, both files at one moment, and must show the
 //                same to both clients until it is removed (I18). The actors' files are in it, too
 //   Filler       runs into a quota of bytes and one of inodes; the leader's sums are watched (I22)
+//   Borrower     competes for the inodes of a quota that are lent to mounts (I22)
 //   Trasher      removes files, and restores them or keeps them open while they are purged (I23)
 //   Depositor    writes without syncing through long outages, and finds all its data again (R4)
 //   Claimer, Publisher and Overwriter check when changes are committed: see commit_book.h
@@ -21,6 +22,7 @@
 
 #include "tests/sim/commit_book.h"
 #include "tests/sim/deployers.h"
+#include "tests/sim/loaders.h"
 #include "tests/sim/pollers.h"
 #include "tests/sim/stripers.h"
 #include "tests/sim/workload.h"
@@ -48,6 +50,11 @@ struct Kept {
     std::array<uint64_t, kClients> last_deposit = {};  // the newest name in each inbox
     InodeId quota;                                     // its account, once both limits are set
     std::map<InodeId, std::set<size_t>> visitors;  // the clients that have asked about a directory
+    struct Loans {
+        InodeId account;  // once its limit is set
+        bool was_forfeited = false;
+    };
+    Loans loans;
     CommitBook commits;
     DeployBook deploys;
 };
@@ -82,6 +89,10 @@ std::unique_ptr<Program> make_depositor(
 
 std::unique_ptr<Program> make_appender(Cluster& cluster, size_t client, Prng random, Kept& kept);
 
+std::unique_ptr<Program> make_borrower(
+    Cluster& cluster, size_t client, Prng random, Kept& kept, bool of_group);
+void watch_loans(Cluster& cluster, Kept::Loans& loans);
+
 using MakeCommitChecker = std::unique_ptr<Program>(Cluster& cluster,
                                                    size_t client,
                                                    Prng random,
@@ -114,6 +125,7 @@ private:
     Kept kept_;
     StripeBook stripes_;
     SpoolBook spools_;
+    DataSets data_sets_;
     bool finishing_ = false;
     std::vector<Host> hosts_ = std::vector<Host>(cluster_.clients());
 };

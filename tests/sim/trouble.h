@@ -116,6 +116,7 @@ private:
     void stripers();
     void appenders();
     void pollers();
+    void loaders();
     void only_sharers();
     void only_keepers();
     void publishers();

@@ -21,6 +21,7 @@ std::vector<Trouble::Row> Trouble::with_programs(std::vector<Row> faults) {
         {"stripers", 4, true, &Trouble::stripers, 0},
         {"appenders", 8, true, &Trouble::appenders, 0},
         {"pollers", 8, true, &Trouble::pollers, 0},
+        {"loaders", 8, true, &Trouble::loaders, 0},
         {"only-sharers", kAlone, true, &Trouble::only_sharers, 0},  // on three clients
         {"only-keepers", kAlone, true, &Trouble::only_keepers, 0},
         {"publishers", 6, true, &Trouble::publishers, 0},
@@ -290,6 +291,7 @@ void Trouble::trash() { shared_.trash = has_room(); }
 void Trouble::stripers() { shared_.stripers = has_room(); }
 void Trouble::appenders() { shared_.appenders = has_room(); }
 void Trouble::pollers() { shared_.pollers = has_room(); }
+void Trouble::loaders() { shared_.loaders = has_room(); }
 void Trouble::only_sharers() {
     stripers();
     shared_.actors_rest = true;

@@ -66,7 +66,7 @@ struct Shared {
     bool snapshots = false, quotas = false, trash = false;  // keepers.h
     bool owner_quotas = false;  // the fillers run into a group's quota instead of a directory's
     bool launchers = false, uploaders = false, maintainer = false;
-    bool stripers = false, appenders = false, pollers = false;
+    bool stripers = false, appenders = false, pollers = false, loaders = false;
     bool publishers = false;                            // and claimers
     std::function<void(size_t client)> disturb_client;  // by any fault; may be unset
     std::function<void(size_t client)> kill_client;     // in a moment; may be unset

@@ -15,6 +15,15 @@ namespace {
 constexpr uint16_t kMetadPort = 9100;
 constexpr uint16_t kChunkdPort = 10100;
 
+// Until the process ends.
+void keep_evicting(Process& metad, Prng random) {
+    const Nanos pause = static_cast<Nanos>(random.between(20, 600)) * kMillisecond;
+    metad.loop->after(pause, [&metad, random]() mutable {
+        metad.disk->evict("metad.db", random, random.between(1, 8));
+        keep_evicting(metad, random);
+    });
+}
+
 }  // namespace
 
 Cluster::Cluster(uint64_t seed, const Shape& shape)
@@ -137,10 +146,11 @@ void Cluster::add(Kind kind, ProcessId id, const std::string& name) {
             });
         });
         raw->disk->set_delay_hook([this, raw](DiskOp op) {
-            if (op != DiskOp::sync) return;
+            if (op != DiskOp::sync && op != DiskOp::cold_read) return;
+            const Nanos cost = op == DiskOp::sync ? raw->sync_cost : raw->cold_read_cost;
             DiskModel* queued = raw->disk->working_model();
-            if (queued == nullptr) return world.spend(raw->sync_cost);
-            queued->cost += raw->sync_cost;
+            if (queued == nullptr) return world.spend(cost);
+            queued->cost += cost;
         });
     }
     processes_.push_back(std::move(process));
@@ -206,6 +216,10 @@ void Cluster::start_metad(Process& process) {
     config.data_dir = "/data";
     config.raft_log_max_size = uint64_t{1} << 20;
     config.coded_min_bytes = 1;
+    if (shape_.cold_metadata) {
+        config.database_cache_size = 16 << 10;
+        keep_evicting(process, Prng(random_.next()));
+    }
     const auto addresses = metad_addresses();
     for (size_t i = 0; i < addresses.size(); ++i) {
         config.peers.push_back({NodeId{i + 1}, addresses[i]});
@@ -272,6 +286,8 @@ void Cluster::start_client(Process& process) {
     options.subdir_is_in_export = true;
     options.mount_path = "/mnt";
     options.cache_limit = uint64_t{8} << 20;
+    if (Prng budget = Prng(seed_).fork("metadata budget"); budget.chance(1, 3))
+        options.metadata_cache_limit = uint64_t{2'048} << budget.below(5);
     options.clone_min = 1;
     options.read_ahead_max = uint64_t{1} << 20;
     if (seed_ % 3 != 0) options.link_silence = static_cast<Nanos>(seed_ % 5 + 1) * kSecond / 2;

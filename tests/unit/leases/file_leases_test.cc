@@ -2,7 +2,6 @@
 // File leases between clients: shared, cached and partial ones (F1 to F6).
 #include <cstdlib>
 
-#include "client/inode/inodes.h"
 #include "common/base/planted_bug.h"
 #include "metad/service/leader/leader.h"
 #include "metad/service/metad_service.h"
@@ -278,22 +277,6 @@ TEST_CASE("a database's writes to a shared file are committed at once, until the
     Hosts::put(t.a, data, 0, 3);
     Hosts::put(t.a, data, 0, 4);
     CHECK(t.requests([&] { Hosts::put(t.a, data, 0, 5); }) == 0);
-}
-
-TEST_CASE("cached files are evicted oldest first, by memory and by age") {
-    Inodes inodes(std::make_shared<CacheBudget>(1));
-    std::vector<uint64_t> evicted;
-    inodes.on_evicted = [&](const InodePtr& inode) { evicted.push_back(inode->ino.value); };
-    for (uint64_t number = 1; number <= 4; ++number) {
-        const InodePtr inode = inodes.obtain(InodeId{number});
-        inode->adopt_grant({}, false);
-        inode->held->inline_data.resize(size_t{17} << 20);
-        inodes.cache(inode, static_cast<Nanos>(number));
-    }
-    CHECK(evicted == std::vector<uint64_t>{1});
-    inodes.obtain(InodeId{2});
-    inodes.evict_older(4);
-    CHECK(evicted == std::vector<uint64_t>{1, 3});
 }
 
 }  // namespace
