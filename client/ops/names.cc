@@ -119,6 +119,13 @@ std::optional<Attr> Names::known(const Caller& caller, InodeId parent, const std
     return attributes_.lent(caller, *attr, parent, name);
 }
 
+std::optional<Attr> Names::passable(const Caller& caller, InodeId parent, const std::string& name) {
+    if (name == "." || name == "..") return std::nullopt;
+    const InodeId child = known_.child(parent, name).value_or(InodeId{});
+    const auto attr = child ? attributes_.permissions(caller, child) : std::nullopt;
+    return attr ? std::optional(attributes_.lent(caller, *attr, parent, name)) : std::nullopt;
+}
+
 InodeId Names::way_into_view(InodeId parent, const std::string& name) {
     if (name == options_.snapdir && !ViewNumbers::is_view(parent))
         return meta_.views.number({wire::kSnapshotsView, parent, parent});

@@ -45,6 +45,8 @@ public:
 
     // The answer of lookup(), without asking the leader; nullopt: not known, or not there.
     std::optional<Attr> known(const Caller& caller, InodeId parent, const std::string& name);
+    // The same with Attributes::permissions(), for a kernel: it asks again for a stat.
+    std::optional<Attr> passable(const Caller& caller, InodeId parent, const std::string& name);
     void lookup(const Caller& caller, InodeId parent, const std::string& name, Done<Attr> done);
     void lookup_dots(const Caller& caller, InodeId ino, bool parent, Done<Attr> done);
     // Directories and other things but regular files that are to be opened.

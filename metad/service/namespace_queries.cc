@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "common/base/acl.h"
+#include "common/base/inode_flags.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
@@ -211,7 +211,8 @@ void NamespaceService::answer_query(Asked& asked, const wire::AttrT* shown) {
     wire::MetaReplyT reply;
     if (const auto* op = query.op.AsGetLayout()) {
         const InodeId ino{op->ino};
-        const bool writable = leader_.leases.held(session, ino) == Lease::write;
+        const bool is_search = op->grants_max != 0 && op->grants_max < op->count;
+        const bool writable = !is_search && leader_.leases.held(session, ino) == Lease::write;
         reply = writable ? leader_.state.layout(ino, op->first, op->count, session, true)
                          : asked.take_rows(leader_.state);
         // A number for what is read under the lease, so that a recall can name it [27].
@@ -251,12 +252,8 @@ void NamespaceService::answer_query(Asked& asked, const wire::AttrT* shown) {
 
 void NamespaceService::send(const Asked& asked, wire::MetaReplyT reply) {
     const SessionId session{asked.query.session};
-    if (const auto* op = asked.query.op.AsGetXattr()) {
-        // The mode may be one that the file's writer has shown and not committed.
-        if (const auto acl = op->name == kAclName ? Acl::parse(reply.data) : std::nullopt)
-            reply.data = acl->with_mode(reply.attr->mode).bytes();
-        ExportGuard(leader_, session).give_out_xattr(op->name, &reply.data);
-    }
+    if (const auto* op = asked.query.op.AsGetXattr(); op && reply.attr)
+        ExportGuard(leader_, session).give_out_xattr(op->name, reply.attr->mode, &reply.data);
     dress(leader_, session, &reply);
     asked.responder.reply_ok(encoded(reply));
     leader_.requests->end(
