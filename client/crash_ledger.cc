@@ -257,7 +257,7 @@ void CrashLedger::closed(HandleId id) {
 void CrashLedger::locks_changed(InodeId ino) {
     std::map<std::tuple<HandleId, int32_t, bool>, Slot> now;
     if (planted_bug("client.ledger_forgets_locks")) return;
-    for (const Lock& lock : mount_.locks.held(ino)) now[{lock.handle, lock.pid, lock.flock}];
+    for (const auto& [holder, count] : mount_.locks.held(ino).holders()) now[holder];
     for (const auto& [of, lock] : mount_.lost_locks.all()) {
         if (of == ino) now[{lock.handle, lock.pid, lock.flock}];
     }

@@ -10,24 +10,47 @@ namespace lumeofs::client {
 namespace {
 
 constexpr Nanos kUnlockPatience = 2 * kSecond;
+constexpr size_t kLockChangesMax = 256;
 
 // A lock may also take the place of others, or cut one in two.
-bool fits(const std::vector<Lock>& held, size_t asked, const Lock& lock) {
+bool fits(const LockSet& held, size_t asked, const Lock& lock) {
     if (held.size() + asked + 2 <= kMaxLocksPerFile) return true;
-    std::vector<Lock> after = held;
-    set_lock(after, lock);
-    return after.size() + asked <= std::max<size_t>(kMaxLocksPerFile, held.size());
+    return held.size_after(lock) + asked <= std::max<size_t>(kMaxLocksPerFile, held.size());
 }
 
 }  // namespace
+
+void Locks::File::set(const Lock& lock) {
+    held.set(lock);
+    remember(lock);
+}
+
+std::vector<Lock> Locks::File::remove_if(const LockSet::Filter& goes) {
+    std::vector<Lock> gone = held.remove_if(goes);
+    for (Lock one : gone) {
+        one.type = LockType::none;
+        remember(one);
+    }
+    return gone;
+}
+
+void Locks::File::remember(const Lock& change) {
+    if (changes && changes->size() == kLockChangesMax) changes.reset();
+    if (changes) changes->push_back(change);
+}
+
+const LockSet& Locks::held(InodeId ino) const {
+    static const LockSet none;
+    return tracks(ino) ? files_.at(ino).held : none;
+}
 
 // --- for programs
 
 void Locks::ask(const Caller& caller, InodeId ino, Lock lock, LockWish wish, Done<Lock> done) {
     // F_OFD_GETLK with F_UNLCK asks for the owner's own lock in the range.
     if (wish == LockWish::test && lock.type == LockType::none) {
-        for (const Lock& one : merged(tracks(ino) ? files_.at(ino).held : std::vector<Lock>())) {
-            if (one.same_owner(lock) && one.overlaps(lock)) return done(one);
+        for (const Lock& one : held(ino).touching(lock)) {
+            if (one.overlaps(lock)) return done(held(ino).whole(one));
         }
         return done(Lock());
     }
@@ -37,13 +60,12 @@ void Locks::ask(const Caller& caller, InodeId ino, Lock lock, LockWish wish, Don
     lock.since_ns = meta_.cluster_now();
     if (lock.flock) {
         // As Linux: the shared lock goes first, or two who both want more would wait for ever.
-        std::erase_if(file.held, [&](const Lock& one) {
-            return one.same_owner(lock) && one.type < lock.type;
-        });
+        for (Lock one : file.held.touching(lock)) {
+            if (std::exchange(one.type, LockType::none) < lock.type) file.set(one);
+        }
         if (waits(wish)) wish = LockWish::wait_blindly;
-    } else if (const Lock* obstacle = find_obstacle(file.held, lock); obstacle && !waits(wish)) {
-        return wish == LockWish::test ? done(*find_obstacle(merged(file.held), lock))
-                                      : done(Errc::again);
+    } else if (const Lock* obstacle = file.held.find_obstacle(lock); obstacle && !waits(wish)) {
+        return wish == LockWish::test ? done(file.held.whole(*obstacle)) : done(Errc::again);
     }
     if (waits(wish) && caller.op != 0) waiting_[caller.op] = ino;
     file.asked[++last_number_] = {caller, lock, wish, std::move(done), loop_.now()};
@@ -52,28 +74,33 @@ void Locks::ask(const Caller& caller, InodeId ino, Lock lock, LockWish wish, Don
 
 void Locks::unlock(InodeId ino, const Lock& range, const StatusDone& done) {
     const auto file = files_.find(ino);
-    if (file == files_.end() || !weakens(file->second.held, range)) return done(Status());
+    if (file == files_.end() || !file->second.held.weakens(range)) return done(Status());
     if (!fits(file->second.held, 0, range)) return done(Status(Errc::nolck));
-    set_lock(file->second.held, range);
+    file->second.set(range);
     released_[ino] = loop_.now();
     changed(ino, [done] { done(Status()); });
 }
 
 bool Locks::ends_writing(InodeId ino, Lock range) const {
     range.type = std::max(range.type, LockType::read);
-    return files_.contains(ino) && weakens(files_.at(ino).held, range);
+    return held(ino).weakens(range);
 }
 
 void Locks::descriptor_closed(InodeId ino, HandleId handle, uint64_t owner, const Task& done) {
     const auto found = files_.find(ino);
     if (found == files_.end()) return done();
     File& file = found->second;
-    const size_t gone = std::erase_if(
-        file.held, [owner](const Lock& one) { return !one.flock && one.owner == owner; });
-    if (gone > 0) released_[ino] = loop_.now();
-    const bool may_go = std::ranges::count(file.held, handle, &Lock::handle) > 0;
+    const Lock everything{.owner = owner};
+    const bool gone = file.held.has_owner(everything);
+    if (gone) {
+        file.set(everything);
+        released_[ino] = loop_.now();
+    }
+    const bool may_go = std::ranges::any_of(file.held.holders(), [handle](const auto& one) {
+        return std::get<0>(one.first) == handle;
+    });
     if (may_go) file.closing_until = loop_.now() + kLastCloseLate;
-    gone > 0 || may_go ? changed(ino, done) : done();
+    gone || may_go ? changed(ino, done) : done();
 }
 
 void Locks::handle_closed(InodeId ino, HandleId handle) {
@@ -85,7 +112,7 @@ void Locks::handle_closed(InodeId ino, HandleId handle) {
                    ? !planted_bug("client.release_keeps_locks")
                    : one.handle == handle + 1 && planted_bug("client.release_drops_next_lock");
     };
-    if (std::erase_if(file->second.held, goes) == 0) return;
+    if (file->second.remove_if(goes).empty()) return;
     released_[ino] = loop_.now();
     changed(ino);
 }
@@ -106,6 +133,7 @@ void Locks::interrupt(OpId op) {
 void Locks::take_lease(InodeId ino, uint64_t grant) {
     if (grant <= void_grants_) return;
     files_[ino].lease = grant;
+    files_[ino].changes.reset();
     advance(ino);
 }
 
@@ -119,7 +147,7 @@ void Locks::decide_here(InodeId ino, File& file) {
     confirm(file, UINT64_MAX);
     while (!file.asked.empty() && meta_.lease_valid()) {
         const auto& [number, asked] = *file.asked.begin();
-        const Lock* obstacle = find_obstacle(file.held, asked.lock);
+        const Lock* obstacle = file.held.find_obstacle(asked.lock);
         if (obstacle && waits(asked.wish)) return end_lease(file);
         settle(ino, number, obstacle ? Errc::again : Errc::ok, obstacle ? *obstacle : Lock());
     }
@@ -143,7 +171,10 @@ void Locks::advance(InodeId ino) {
         return;
     }
     file.declaring = ++last_number_;
-    meta_.session_request(declaration(ino, file),
+    wire::LocksT said = declaration(ino, file);
+    file.base = 0;
+    file.changes.emplace();
+    meta_.session_request(std::move(said),
                           [this, ino, serial = file.declaring](const MetaAnswer& answer) {
                               on_answer(ino, serial, answer);
                           });
@@ -159,7 +190,9 @@ wire::LocksT Locks::declaration(InodeId ino, const File& file) const {
         if (is_unidentified(lock.pid)) lock.pid = 0;
         return row_of(lock);
     };
-    for (const Lock& one : merged(file.held)) said.held.push_back(row(one));
+    said.base = file.changes ? file.base : 0;
+    for (const Lock& one : said.base != 0 ? *file.changes : file.held.all())
+        said.held.push_back(row(one));
     for (const auto& [number, one] : file.asked)
         said.asked.emplace_back(number, row(one.lock), static_cast<uint8_t>(one.wish));
     return said;
@@ -176,6 +209,7 @@ void Locks::on_answer(InodeId ino, uint64_t serial, const MetaAnswer& answer) {
         return changed(ino);
     }
     if (grant != 0) return take_lease(ino, grant);
+    if (answer.status.is_ok() && answer.reply.keeps_locks) file.base = serial;
     confirm(file, serial);
     if (!answer.status.is_ok()) {
         while (!file.asked.empty() && file.asked.begin()->first < serial)
@@ -211,8 +245,8 @@ void Locks::settle(InodeId ino, uint64_t number, Errc verdict, const Lock& obsta
     file.changed |= !asked.caller.waits();
     if (!fine || test || !asked.caller.waits()) return loop_.post(answer);
     has_begun(asked.caller.fate);
-    const bool less = weakens(file.held, asked.lock);
-    set_lock(file.held, asked.lock);
+    const bool less = file.held.weakens(asked.lock);
+    file.set(asked.lock);
     file.changed |= less;
     less ? when_told(file, answer) : loop_.post(answer);
 }
@@ -265,6 +299,7 @@ void Locks::on_time() {
 }
 
 uint64_t Locks::declare(std::vector<wire::OpenRecordT>& opens) {
+    for (auto& [ino, file] : files_) file.changes.reset();
     std::set<InodeId> named;
     for (wire::OpenRecordT& open : opens) {
         const auto file = files_.find(InodeId{open.ino});
@@ -295,7 +330,7 @@ std::set<InodeId> Locks::held_in_outage() const {
 Locks::Loss Locks::lose(InodeId ino) {
     const auto release = released_.extract(ino);
     Loss loss{.holders_known = !release || !is_in_outage(release.mapped())};
-    for (const Lock& one : files_[ino].held) {
+    for (const Lock& one : files_[ino].held.all()) {
         loss.was_held = true;
         loss.holders_known &= one.pid != 0;
     }
@@ -322,7 +357,7 @@ void Locks::time_out_waiters() {
 }
 
 void Locks::drop_held(InodeId ino) {
-    for (const Lock& one : std::exchange(files_[ino].held, {})) {
+    for (const Lock& one : files_[ino].remove_if([](const Lock&) { return true; })) {
         if (planted_bug("client.lost_lock_forgotten") || !lost_.add(ino, one)) continue;
         LFS_LOG(error,
                 "{0} has lost its lock on inode {1} through `lumeofs client break` or an "

@@ -14,10 +14,10 @@
 #include <algorithm>
 #include <map>
 #include <set>
-#include <span>
 
 #include "client/coherence/lost_locks.h"
 #include "client/rpc/meta_client.h"
+#include "common/base/lock_set.h"
 #include "common/env/own_loop.h"
 
 namespace lumeofs::client {
@@ -65,10 +65,8 @@ public:
 
     // --- for a successor process
     std::vector<InodeId> in_use() const;
-    std::span<const Lock> held(InodeId ino) const {
-        return files_.contains(ino) ? std::span(files_.at(ino).held) : std::span<const Lock>();
-    }
-    void restore(InodeId ino, const Lock& lock) { files_[ino].held.push_back(lock); }
+    const LockSet& held(InodeId ino) const;
+    void restore(InodeId ino, const Lock& lock) { files_[ino].set(lock); }
     uint64_t last_serial() const { return last_number_; }
     void skip_serials_to(uint64_t last) { last_number_ = last; }
 
@@ -82,12 +80,19 @@ private:
     };
     struct File {
         uint64_t lease = 0;  // the number of its grant
-        std::vector<Lock> held;
+        LockSet held;        // changed only by set and remove_if below
+        // What became of `held` since the last declaration, unless it is too much to remember.
+        std::optional<std::vector<Lock>> changes;
+        uint64_t base = 0;  // the serial of that declaration, once the leader has kept it
         std::map<uint64_t, Asked> asked;
         uint64_t declaring = 0;                       // serial of the one under way
         bool changed = false;                         // since that one was made
         std::vector<std::pair<uint64_t, Task>> told;  // wait for the answer to a later serial
         Nanos closing_until = 0;
+
+        void set(const Lock& lock);
+        std::vector<Lock> remove_if(const LockSet::Filter& goes);
+        void remember(const Lock& change);
     };
 
     void take_lease(InodeId ino, uint64_t grant);

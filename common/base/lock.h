@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Locks of programs on one file, and the rules of POSIX for them: the same at a client and at the
-// leader. A list of locks has at most one of an owner for each byte. Pure.
+// A program's lock on a file, and when two of them conflict: the same at a client and at the
+// leader. Pure.
 #pragma once
 
 #include <cstdint>
-#include <vector>
 
 #include "common/base/ids.h"
 #include "common/base/limits.h"
@@ -45,13 +44,5 @@ struct Lock {
                (type == LockType::write || other.type == LockType::write);
     }
 };
-
-const Lock* find_obstacle(const std::vector<Lock>& locks, const Lock& wanted);  // or null
-// Neighbours of one owner and type as one lock, through whichever handles they were taken.
-std::vector<Lock> merged(std::vector<Lock> locks);
-// Its owner would have less of some byte than he has.
-bool weakens(const std::vector<Lock>& locks, const Lock& wanted);
-// It takes the place of what its owner has in its range; type none unlocks.
-void set_lock(std::vector<Lock>& locks, Lock wanted);
 
 }  // namespace lumeofs

@@ -126,7 +126,7 @@ void LockBook::check_end() {
     const auto parts = server ? server->service().leadership() : std::nullopt;
     if (!parts) return;
     for (const auto& [ino, file] : parts->sessions.locks().files()) {
-        std::vector<Lock> left = file.held;
+        std::vector<Lock> left = file.held.all();
         for (const auto& waiter : file.queue) left.push_back(waiter.lock);
         for (size_t client = 0; client < kClients; ++client) {
             if (std::ranges::count(left, SessionId{life_of(client).session}, &Lock::session) > 0)

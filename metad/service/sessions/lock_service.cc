@@ -6,7 +6,7 @@
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
-#include "metad/service/sessions/lock_index.h"
+#include "metad/service/sessions/locks_in_force.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -21,24 +21,21 @@ constexpr int64_t kCircleSteps = 200'000;  // of a round; Linux gives up on long
 
 struct LockService::Round {
     const InodeId ino;
-    const std::vector<Lock> in_force;
-    const LockIndex index{in_force};
+    const LocksInForce in_force;
     std::vector<Lock> offered = {};
     size_t unhindered = 0;
     int64_t circle_steps = 0;
 };
 
-// An offer is merged with what its owner has only so that F_GETLK names the range as Linux does.
-std::vector<Lock> LockService::File::in_force() const {
-    std::vector<Lock> locks = held;
+std::vector<Lock> LockService::File::offers() const {
+    std::vector<Lock> locks;
     for (const Request& one : queue) {
-        if (!one.is_offer()) continue;
-        const bool merged = queue.size() <= kVerdictsPerRound &&
-                            (!weakens(locks, one.lock) || planted_bug("metad.offer_weakens"));
-        merged ? set_lock(locks, one.lock) : locks.push_back(one.lock);
+        if (one.is_offer()) locks.push_back(one.lock);
     }
     return locks;
 }
+
+std::vector<Lock> LockService::File::in_force() const { return LocksInForce(held, offers()).all(); }
 
 bool LockService::knows_all(InodeId ino) {
     all_attached_ = all_attached_ || std::ranges::all_of(leader_.sessions, [](const auto& one) {
@@ -92,7 +89,7 @@ void LockService::attached(LiveSession& session, const wire::OpenRecordT& open) 
     if ((!open.lock_lease && !open.locks) || !leader_.leases.has_open(session.id, ino))
         return closed(session.id, ino);
     File& file = files_[ino];
-    take_over(file, session.id, open.locks ? *open.locks : wire::LocksT());
+    take_over(file, session.id, open.locks && open.locks->base == 0 ? *open.locks : wire::LocksT());
     if (open.lock_lease) {
         file.lessee = session.id;
         file.lease = ++session.grants;
@@ -100,15 +97,28 @@ void LockService::attached(LiveSession& session, const wire::OpenRecordT& open) 
     asked_.insert(ino);
 }
 
+Errc LockService::refusal(const LiveSession& session, const wire::LocksT& said) const {
+    const InodeId ino{said.ino};
+    if (said.serial <= session.locks_serial) return Errc::conflict;
+    if (!leader_.leases.has_open(session.id, ino)) return Errc::nolck;
+    size_t count = said.held.size() + said.asked.size();
+    if (said.base != 0) {
+        const auto file = files_.find(ino);
+        if (file == files_.end()) return Errc::conflict;
+        const auto last = file->second.declared.find(session.id);
+        if (last == file->second.declared.end() || last->second.serial != said.base)
+            return Errc::conflict;
+        count += last->second.held;
+    }
+    if (count <= size_t{2} * kMaxLocksPerFile) return Errc::ok;
+    return said.base != 0 ? Errc::conflict : Errc::nolck;
+}
+
 wire::MetaReplyT LockService::declare(LiveSession& session, const wire::LocksT& said) {
     const InodeId ino{said.ino};
     wire::MetaReplyT reply;
-    const bool late = said.serial <= session.locks_serial;
-    if (late || !leader_.leases.has_open(session.id, ino) ||
-        said.held.size() + said.asked.size() > 2 * kMaxLocksPerFile) {
-        reply.errc = static_cast<uint16_t>(late ? Errc::conflict : Errc::nolck);
-        return reply;
-    }
+    reply.errc = static_cast<uint16_t>(refusal(session, said));
+    if (reply.errc != 0) return reply;
     session.locks_serial = said.serial;
     File& file = files_[ino];
     if (file.lessee == session.id && said.void_grants < file.lease) {  // they have crossed
@@ -116,6 +126,8 @@ wire::MetaReplyT LockService::declare(LiveSession& session, const wire::LocksT& 
         return reply;
     }
     take_over(file, session.id, said);
+    reply.keeps_locks = file.declared.contains(session.id);
+    if (reply.keeps_locks) file.declared.at(session.id).serial = said.serial;
     decide(ino, session.id);
     for (const Request& one : file.queue) {
         if (one.lock.session != session.id || !one.verdict) continue;
@@ -124,8 +136,7 @@ wire::MetaReplyT LockService::declare(LiveSession& session, const wire::LocksT& 
     }
     const bool calm = !file.queue.empty() && reply.verdicts.size() == file.queue.size() &&
                       leader_.loop.now() >= file.contended_until;
-    const auto is_own = [&](const Lock& one) { return one.session == session.id; };
-    if (calm && std::ranges::all_of(file.held, is_own) &&
+    if (calm && file.declared.size() == file.declared.count(session.id) &&
         leader_.leases.only_opener(session.id, ino) && knows_all(ino) && !may_be_reclaimed(ino)) {
         take_over(file, session.id, {});
         files_.erase(ino);
@@ -144,8 +155,11 @@ void LockService::take_over(File& file, SessionId session, const wire::LocksT& s
     }
     const size_t before = file.held.size() + file.queue.size();
     if (said.closing) file.closing_until = now + kLastCloseLate;
-    std::erase_if(file.held, [&](const Lock& one) { return one.session == session; });
-    for (const wire::LockRow& row : said.held) file.held.push_back(lock_of(row, session));
+    const auto last = file.declared.extract(session);
+    const size_t of_others = file.held.size() - (last ? last.mapped().held : 0);
+    if (said.base == 0) file.held.remove_session(session);
+    for (const wire::LockRow& row : said.held) file.held.set(lock_of(row, session));
+    if (file.held.size() > of_others) file.declared[session].held = file.held.size() - of_others;
     std::map<uint64_t, const wire::LockAsked*> fresh;
     for (const wire::LockAsked& one : said.asked) fresh[one.number()] = &one;
     std::erase_if(file.queue, [&](const Request& one) {
@@ -202,7 +216,7 @@ void LockService::decide(InodeId ino, SessionId asker) {
     }
     if (!knows_all(ino)) return;
     if (may_be_reclaimed(ino)) return record_as_taken(ino);
-    Round round{ino, file.in_force()};
+    Round round{ino, LocksInForce(file.held, file.offers())};
     std::set<SessionId> called;
     for (Request& one : file.queue) {
         const bool is_new = !one.verdict && (one.verdict = judge(file, round, one));
@@ -215,17 +229,18 @@ void LockService::decide(InodeId ino, SessionId asker) {
 
 std::optional<Errc> LockService::judge(const File& file, Round& round, Request& request) {
     const Nanos now = leader_.loop.now();
-    const Lock* obstacle = round.index.find_obstacle(request.lock);
-    if (obstacle == nullptr) obstacle = find_obstacle(round.offered, request.lock);
+    const Lock* obstacle = round.in_force.find_obstacle(request.lock);
+    for (const Lock& one : round.offered) {
+        if (obstacle == nullptr && one.conflicts(request.lock)) obstacle = &one;
+    }
     if (obstacle == nullptr) {
         if (++round.unhindered > kVerdictsPerRound) return std::nullopt;
-        const auto is_own = [&](const Lock& one) { return one.same_owner(request.lock); };
         const auto goes_first = [&](const Request& one) {
             return &one < &request && !one.verdict && one.lock.conflicts(request.lock);
         };
         const bool yields = waits(request.wish) && now - request.since < kCourtesy &&
                             std::ranges::any_of(file.queue, goes_first) &&
-                            std::ranges::none_of(round.in_force, is_own);
+                            !round.in_force.has_owner(request.lock);
         return yields ? std::nullopt : std::optional(Errc::ok);
     }
     if (contests(round.ino, request, obstacle->session)) return std::nullopt;
@@ -260,8 +275,10 @@ bool LockService::closes_circle(const Request& newest, int64_t* steps) const {
     }
     for (size_t next = 0; next < reached.size() && *steps < last_step; ++next) {
         const auto [file, wanted] = reached[next];
-        *steps += std::ssize(file->held) + std::ssize(file->queue);
-        for (const Lock& held : file->in_force()) {
+        std::vector<Lock> near = file->held.obstacles(*wanted);
+        *steps += std::ssize(near) + std::ssize(file->queue);
+        std::ranges::copy(file->offers(), std::back_inserter(near));
+        for (const Lock& held : near) {
             if (!held.conflicts(*wanted)) continue;
             if (held.same_owner(newest.lock)) return true;
             if (const auto his = waiting.extract({held.session, held.owner}))

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // LockService: the locks of programs on all mounts, and who waits for them. The leader's memory.
 //
-// A client never sends a change. It *declares* all that it holds and wants of a file, and the
-// answer has the verdicts so far. So a message may be lost or repeated, and an Attach tells a new
-// leader the same. When there is a verdict for somebody else, he is *called* to declare again.
+// A client *declares* all that it holds and wants of a file, and the answer has the verdicts so
+// far. So a message may be lost or repeated, and an Attach tells a new leader the same. When there
+// is a verdict for somebody else, he is *called* to declare again. The held locks may be given as
+// changes to a *base* declaration; they apply only if that is the last one that the leader kept.
 //
 //   I12  Two programs never hold locks that conflict, unless one of them is fenced.
 //
@@ -23,6 +24,7 @@
 #pragma once
 
 #include <utility>
+#include "common/base/lock_set.h"
 #include "common/wire/lock_row.h"
 #include "metad/service/leader/leader.h"
 
@@ -41,15 +43,21 @@ public:
 
         bool is_offer() const { return verdict == Errc::ok && wish != LockWish::test; }
     };
+    struct Declared {
+        uint64_t serial = 0;  // 0: it cannot serve as a base
+        size_t held = 0;
+    };
     struct File {
         SessionId lessee;
         uint64_t lease = 0;  // the number of its grant
         Nanos contended_until = 0;
-        std::vector<Lock> held;
+        LockSet held;
+        std::map<SessionId, Declared> declared;  // of the sessions with locks in `held`
         std::vector<Request> queue;
         Nanos closing_until = 0;  // a holder may be gone by then [54 it is free, go]
         Nanos called_at = 0;
 
+        std::vector<Lock> offers() const;
         std::vector<Lock> in_force() const;
     };
 
@@ -81,6 +89,7 @@ private:
     void record_as_taken(InodeId ino);
     bool is_absent(SessionId session) const;
     bool contests(InodeId ino, const Request& request, SessionId holder);
+    Errc refusal(const LiveSession& session, const wire::LocksT& said) const;
     void take_over(File& file, SessionId session, const wire::LocksT& said);
     void decide(InodeId ino, SessionId asker = {});
     std::optional<Errc> judge(const File& file, Round& round, Request& request);

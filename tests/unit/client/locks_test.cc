@@ -176,6 +176,32 @@ TEST_CASE("at the limit of locks, those that take no room are given") {
     CHECK(p.set(LockType::write) == Errc::ok);
 }
 
+TEST_CASE("a lock on a shared file sends no more beside many others, also after an election") {
+    TwoMounts t;
+    Program p(t.a, t.ino, 1), other(t.b, t.ino, 2);
+    REQUIRE(other.set(LockType::read, LockWish::once, 1, 1) == Errc::ok);
+    uint64_t next = 2;
+    const auto bytes_for = [&](int count) {
+        const uint64_t before = t.cluster.traffic.body_bytes;
+        for (; count > 0; --count, next += 2)
+            REQUIRE(p.set(LockType::write, LockWish::once, next, next) == Errc::ok);
+        return t.cluster.traffic.body_bytes - before;
+    };
+    const uint64_t first = bytes_for(50);
+    bytes_for(450);
+    CHECK(bytes_for(50) < first * 3 / 2);
+    t.cluster.change_leader();
+    REQUIRE(p.set(LockType::none, LockWish::once, 100, 104) == Errc::ok);
+    bytes_for(2);
+    CHECK(bytes_for(50) < first * 3 / 2);
+    REQUIRE(p.set(LockType::none, LockWish::once, 200, 200) == Errc::ok);
+    for (uint64_t at = 2; at < next; at += 2) {
+        const bool is_free = (at >= 100 && at <= 104) || at == 200;
+        REQUIRE(other.set(LockType::read, LockWish::once, at, at) ==
+                (is_free ? Errc::ok : Errc::again));
+    }
+}
+
 TEST_CASE("a test names the whole range, through whichever handles it was locked") {
     TwoMounts t;
     Program first(t.a, t.ino, 1), second(t.a, t.ino, 1), here(t.a, t.ino, 2), there(t.b, t.ino, 3);
