@@ -10,6 +10,7 @@
 namespace lumeofs::client {
 namespace {
 constexpr Nanos kCountPatience = kSecond / 2;
+constexpr uint64_t kSearchWidens = 16;
 }  // namespace
 
 void Holes::count_left(const Caller& caller,
@@ -62,6 +63,14 @@ struct Holes::Window {
 
 void Holes::lseek(
     const Caller& caller, const HandlePtr& file, uint64_t offset, Seek what, Done<uint64_t> done) {
+    seek_from(caller, file, offset, {what}, std::move(done));
+}
+
+void Holes::seek_from(const Caller& caller,
+                      const HandlePtr& file,
+                      uint64_t offset,
+                      Search search,
+                      Done<uint64_t> done) {
     const InodePtr inode = file->inode;
     if (inode->lost) return done(Status(Errc::io, "the session was ended"));
     if (offset >= kFileSizeLimit) return done(Errc::nxio);
@@ -72,6 +81,7 @@ void Holes::lseek(
         wire::GetLayoutT op;
         op.ino = inode->ino.value;
         op.first = chunk_index(offset);
+        op.grants_max = static_cast<uint32_t>(search.chunks);
         op.count = UINT32_MAX - op.first;
         meta_.query(caller, op, [=, this](const MetaAnswer& answer) {
             if (!answer.status.is_ok()) return done(answer.status);
@@ -80,7 +90,7 @@ void Holes::lseek(
             if (offset >= size) return done(Errc::nxio);
             if (answer.reply.attr->is_inline) {
                 const uint64_t end = std::min(size, kInlineMax);
-                if (what == Seek::hole) return done(std::max(offset, end));
+                if (search.what == Seek::hole) return done(std::max(offset, end));
                 return offset < end ? done(offset) : done(Errc::nxio);
             }
             auto window = std::make_shared<Window>();
@@ -88,7 +98,7 @@ void Holes::lseek(
             window->size = size;
             window->end = next == 0 ? kFileSizeLimit : next * kChunkSize;
             window->layout.adopt(answer.reply.grants);
-            seek_in(caller, file, offset, what, window, done);
+            seek_in(caller, file, offset, search, window, done);
         });
     });
 }
@@ -96,42 +106,47 @@ void Holes::lseek(
 void Holes::seek_in(const Caller& caller,
                     const HandlePtr& file,
                     uint64_t offset,
-                    Seek what,
+                    Search search,
                     const std::shared_ptr<const Window>& window,
                     Done<uint64_t> done) {
     if (offset >= window->size) {
-        return what == Seek::hole ? done(window->size) : done(Errc::nxio);
+        return search.what == Seek::hole ? done(window->size) : done(Errc::nxio);
     }
-    if (offset >= window->end) return lseek(caller, file, offset, what, std::move(done));
+    if (offset >= window->end) {
+        search.chunks = std::min<uint64_t>(search.chunks * kSearchWidens, UINT32_MAX);
+        return seek_from(caller, file, offset, search, std::move(done));
+    }
     const std::map<uint32_t, ChunkPtr>& chunks = window->layout.chunks;
     const uint32_t index = chunk_index(offset);
     const uint64_t base = uint64_t{index} * kChunkSize;
     auto at = chunks.find(index);
     if (at == chunks.end()) {
-        if (what == Seek::hole) return done(offset);
+        if (search.what == Seek::hole) return done(offset);
         auto next = chunks.upper_bound(index);
         const uint64_t from =
             next == chunks.end() ? window->end : uint64_t{next->first} * kChunkSize;
-        return seek_in(caller, file, from, what, window, std::move(done));
+        return seek_in(caller, file, from, search, window, std::move(done));
     }
     const uint64_t from = offset - base;
-    const uint64_t to = std::min(kChunkSize, window->size - base);
+    const uint64_t to = std::min({kChunkSize, window->size - base, from + search.bytes});
+    search.bytes = std::min(search.bytes * kSearchWidens, kChunkSize);
     chunks_.extents(file->ino,
                     at->second,
                     {{from, to - from}},
                     [=, this](Result<std::vector<DataRange>> found) {
                         if (found.code() == Errc::noent)
-                            return lseek(caller, file, offset, what, done);  // it was cut
+                            return seek_from(caller, file, offset, search, done);  // it was cut
                         if (!found.is_ok()) return done(found.status());
                         uint64_t position = from;
                         for (const DataRange& range : *found) {
-                            if (what == Seek::data)
+                            if (search.what == Seek::data)
                                 return done(base + std::max(range.offset, from));
                             if (range.offset > position) break;
                             position = std::max(position, range.offset + range.length);
                         }
-                        if (what == Seek::hole && position < to) return done(base + position);
-                        seek_in(caller, file, base + to, what, window, done);
+                        if (search.what == Seek::hole && position < to)
+                            return done(base + position);
+                        seek_in(caller, file, base + to, search, window, done);
                     });
 }
 

@@ -38,11 +38,23 @@ public:
 
 private:
     struct Window;
+    // A search asks about its near surroundings first, and widens with each answer that does not
+    // end it. So it costs in proportion to the distance that it moves, not to the file's size.
+    struct Search {
+        Seek what = Seek::data;
+        uint64_t chunks = 4;       // of the next question to the leader
+        uint64_t bytes = 1 << 20;  // of the next one to a chunkd
+    };
 
+    void seek_from(const Caller& caller,
+                   const HandlePtr& file,
+                   uint64_t offset,
+                   Search search,
+                   Done<uint64_t> done);
     void seek_in(const Caller& caller,
                  const HandlePtr& file,
                  uint64_t offset,
-                 Seek what,
+                 Search search,
                  const std::shared_ptr<const Window>& window,
                  Done<uint64_t> done);
     void count_in(const wire::ChunkGrantT& grant, const SetAttrs& cut, const Counted& done);

@@ -10,8 +10,17 @@
 
 namespace lumeofs::metad {
 
-Reply get_layout(
-    Tables& t, InodeId ino, uint32_t first, uint32_t count, SessionId session, bool writable) {
+uint32_t grants_per_reply(uint32_t limit) {
+    return limit == 0 ? kMaxGrantsPerReply : std::min(limit, kMaxGrantsPerReply);
+}
+
+Reply get_layout(Tables& t,
+                 InodeId ino,
+                 uint32_t first,
+                 uint32_t count,
+                 SessionId session,
+                 bool writable,
+                 uint32_t limit) {
     InodeRow row;
     if (Errc e = load_regular(t, ino, &row); e != Errc::ok) return reply_error(e);
     if (tail_uncut(t, ino)) return reply_error(Errc::unavailable);
@@ -27,7 +36,7 @@ Reply get_layout(
     const uint64_t last = std::min<uint64_t>(uint64_t{first} + count - 1, kLastChunkIndex);
     uint32_t next = 0;
     for (const MapRow& map :
-         live_range(t, row, first, static_cast<uint32_t>(last), kMaxGrantsPerReply, &next)) {
+         live_range(t, row, first, static_cast<uint32_t>(last), grants_per_reply(limit), &next)) {
         const std::optional<ChunkRow> chunk = t.chunks.load(map.chunk);
         if (!chunk) return reply_error(Errc::io);
         reply.grants.push_back(std::make_unique<wire::ChunkGrantT>(

@@ -101,7 +101,13 @@ Reply list_xattr(const Moment& at, const wire::CallerT& caller, const wire::List
 Reply stat_fs(Tables& t, InodeId ino);
 Reply get_path(Tables& t, const wire::GetPathT& op);
 Reply get_nodes(Tables& t, const wire::GetNodesT& op);
-Reply get_layout(
-    Tables& t, InodeId ino, uint32_t first, uint32_t count, SessionId session, bool writable);
+Reply get_layout(Tables& t,
+                 InodeId ino,
+                 uint32_t first,
+                 uint32_t count,
+                 SessionId session,
+                 bool writable,
+                 uint32_t limit = 0);
+uint32_t grants_per_reply(uint32_t limit);  // 0: as many as fit
 
 }  // namespace lumeofs::metad

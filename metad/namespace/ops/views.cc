@@ -272,7 +272,7 @@ Reply layout_in(const Moment& at, const wire::GetLayoutT& op, SessionId session)
     const auto last = static_cast<uint32_t>(
         std::min<uint64_t>(uint64_t{op.first} + op.count - 1, kLastChunkIndex));
     for (const MapRow& map :
-         at.pieces(*row, op.first, last, kMaxGrantsPerReply, &reply.next_index)) {
+         at.pieces(*row, op.first, last, grants_per_reply(op.grants_max), &reply.next_index)) {
         const std::optional<ChunkRow> chunk = at.tables().chunks.load(map.chunk);
         if (!chunk) return reply_error(Errc::io);
         reply.grants.push_back(std::make_unique<wire::ChunkGrantT>(

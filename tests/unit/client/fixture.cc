@@ -28,6 +28,7 @@ bool Traffic::is(const Asked& asked, Method method) {
 }
 
 sim::Fate Traffic::inspect(sim::ProcessId from, sim::ProcessId to, Frame& frame) {
+    if (from >= kFirstClient || to >= kFirstClient) body_bytes += frame.body.size();
     if (from >= kFirstClient && frame.kind == FrameKind::request) {
         if (rewrite && frame.method == static_cast<uint16_t>(Method::mutation)) {
             wire::MutationT mutation = *wire::decode<wire::Mutation>(frame.body);

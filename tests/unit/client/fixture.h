@@ -54,8 +54,9 @@ public:
     uint64_t mutations = 0, queries = 0, session_requests = 0;
     uint64_t to_metads() const { return mutations + queries + session_requests; }
     uint64_t chunk_reads = 0;
-    uint64_t repeats = 0;   // of writes to chunkds
-    uint64_t attaches = 0;  // pieces
+    uint64_t body_bytes = 0;  // of all requests and answers
+    uint64_t repeats = 0;     // of writes to chunkds
+    uint64_t attaches = 0;    // pieces
     Nanos attached_at = 0;
     std::set<uint64_t> obeying;  // inodes of which a client said so
     // Writes of one session that were under way together and overlap [10]: there must be none.
