@@ -41,6 +41,7 @@ PEERS = {
         "like lumeofs, with sole_writer; in any directory, metadata and the close of a new or "
         "appended file: client's memory",
     ),
+    "lumeofs-site": Peer("lumeofs", "site", "like lumeofs, below a quota and a default ACL"),
     "lumeofs-other": Peer(
         "lumeofs", "other", "depends on LUMEO_BIN and LUMEO_MOUNT_OPTIONS at its start"
     ),

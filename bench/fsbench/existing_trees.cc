@@ -17,6 +17,12 @@ constexpr size_t kLineBytes = 100;
 
 using Change = std::function<bool(const std::string& path)>;
 
+struct NamedChange {
+    std::string name;
+    Change change;
+    size_t threads = 1;
+};
+
 Change open_write_close(int flags, const std::string& contents) {
     return [flags, contents](const std::string& path) {
         const int descriptor = open(path.c_str(), O_WRONLY | flags, 0644);
@@ -33,21 +39,31 @@ void run_existing_trees(const Options& options, const std::string& root) {
     const Change append = open_write_close(O_APPEND, random_bytes(kLineBytes, 8));
     const std::string log = root + "/log";
     if (!create(log)) fail("cannot create " + log);
-    const std::vector<std::pair<std::string, Change>> changes = {
+    const Change touch = open_write_close(O_CREAT | O_EXCL, "");
+    const Change create_empty = [&](const auto& path) { return touch(path + 'n'); };
+    const Change move = [](const auto& path) {
+        return rename(path.c_str(), (path + 'r').c_str()) == 0;
+    };
+    const Change remove = [](const auto& path) { return unlink(path.c_str()) == 0; };
+    const std::vector<NamedChange> changes = {
         {"create", [&](const auto& path) { return create(path + 'n'); }},
+        {"create_empty", create_empty},
         {"rewrite", open_write_close(O_TRUNC, random_bytes(kSmallIoBytes, 9))},
         {"append_close", [&](const auto&) { return append(log); }},
-        {"rename",
-         [](const auto& path) { return rename(path.c_str(), (path + 'r').c_str()) == 0; }},
+        {"rename", move},
         {"chmod", [](const auto& path) { return chmod(path.c_str(), 0600) == 0; }},
-        {"unlink", [](const auto& path) { return unlink(path.c_str()) == 0; }},
+        {"unlink", remove},
+        {"create_empty_16t", create_empty, 16},
+        {"rename_16t", move, 16},
+        {"unlink_16t", remove, 16},
     };
 
     // Each workload has its own directory, so that none inherits leases from the one before.
     std::vector<FileSet> sets;
-    for (const auto& change : changes) {
-        auto files =
-            FileSet::in_one_directory(root + '/' + change.first, 1, options.existing_files);
+    for (const NamedChange& one : changes) {
+        const size_t count =
+            one.threads == 1 ? options.existing_files : (options.existing_files + 3) / 4;
+        auto files = FileSet::in_directory_per_thread(root + '/' + one.name, one.threads, count);
         const Measurement made = measure(files.each(create), options.workload_seconds_max);
         if (made.errors > 0) fail("cannot create the files in " + root);
         files.count = made.common_operations;
@@ -59,7 +75,7 @@ void run_existing_trees(const Options& options, const std::string& root) {
         measure(sets[i].each([](const auto& path) { return access(path.c_str(), F_OK) == 0; }),
                 INFINITY);
         cool_down();
-        run(options, "existing_" + changes[i].first, sets[i].each(changes[i].second));
+        run(options, "existing_" + changes[i].name, sets[i].each(changes[i].change));
     }
 }
 

@@ -36,7 +36,7 @@ class SmallFiles(Workload):
         return source
 
     def tree(self) -> Iterator[Figure]:
-        """Untar, cold and repeated reading, git status, and rm -rf of a tree of small files."""
+        """Untar, du, cold and repeated reading, git status, and rm -rf of a tree of small files."""
         source, mount = self.make_tree(), self.system.mounts[0]
         archive, tree, clone = source.with_suffix(".tar"), mount / source.name, mount / "clone"
         run("tar", "-C", source.parent, "--exclude=.git", "-cf", archive, source.name)
@@ -52,6 +52,9 @@ class SmallFiles(Workload):
                 path.read_bytes()
 
         yield rate("untar", partial(run, "tar", "-C", mount, "-xf", archive))
+        self.system.make_cold()
+        walk = self.measure(partial(run, "du", "-s", tree))
+        yield Figure("du, cold", self.load.files / walk, "files/s")
         self.system.make_cold()
         yield rate("cold read", partial(run, "tar", "-C", tree, "-cf", archive, "."))
         read_all()
