@@ -49,8 +49,10 @@ enum class Feature : uint32_t {
     directory_lease_scope = 3,  // a request without a scope gets no directory lease
     export_table = 3,           // the export rules are replicated
     key_replacement = 3,        // a session can continue with the key that replaces its own
+    logged_acls = 3,            // a batch can set and remove ACLs
     retired_metad_keys = 3,     // the key generation that a former metad holds is recorded
     orphan_holders = 3,         // the sessions that hold an unlinked file are recorded
+    quota_loans = 3,            // directories below a quota are leased, and inodes are lent
     recovery_copies = 3,        // files saved in a recovery directory are marked
     trash_keeps_young = 3,      // the trash keeps young files, and purges them first
     user_restore = 3,           // users restore their own files from the trash
