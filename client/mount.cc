@@ -16,6 +16,12 @@ constexpr Nanos kStopPoll = 5 * kMillisecond;
 constexpr size_t kDirectoriesTold = 65'536;  // to a new leader
 constexpr size_t kFilesSaid = 20;            // lines of the log when a stop gives up
 
+bool is_in_use(const Inodes::Table& active, InodeId ino) {
+    const InodePtr inode = active.contains(ino) ? active.at(ino) : nullptr;
+    return inode && (inode->opens.handles > 0 || inode->dirty() || inode->pages.asking ||
+                     inode->pages.lease == KernelPages::Lease::shared);
+}
+
 void declare_lent(const KernelView& kernel, Declared* all) {
     for (InodeId ino : kernel.lent()) {
         wire::OpenRecordT& record = all->opens.emplace_back();
@@ -52,14 +58,15 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       options_(std::move(options)),
       cache_budget_(std::make_shared<CacheBudget>(options_.cache_limit)),
       lanes_(loop, transport),
-      inodes_(cache_budget_),
+      inodes_(cache_budget_, metadata_budget_),
       meta_(loop, way_, prng.fork("meta"), options_, meta_events()),
       chunks_(loop, way_, prng.fork("chunk"), chunk_events()),
-      known_names_(
-          loop_,
-          meta_,
-          [this] { pages.on_read_leases_gone(); },
-          [this](const auto& entries) { on_log_lost(entries); }),
+      known_names_(loop_,
+                   meta_,
+                   metadata_budget_,
+                   {[this](InodeId ino) { return is_in_use(inodes_.all(), ino); },
+                    [this] { pages.on_read_leases_gone(); }},
+                   [this](const auto& entries) { on_log_lost(entries); }),
       directories_(loop_, meta_, known_names_, options_),
       flusher_(loop_,
                meta_,
@@ -71,7 +78,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
                 [this](const InodePtr& inode, bool back) { leases_.on_released(inode, back); },
                 [this](const InodePtr& inode) { leases_.advance(inode); },
                 [this](Inode& inode, Errc why) { salvage.on_failure(inode, why); }}),
-      quotas_(loop_, meta_, inodes_, flusher_),
+      quotas_(loop_, meta_, known_names_.log(), inodes_, flusher_),
       leases_(loop_,
               meta_,
               known_names_,
@@ -85,11 +92,11 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       tick_timer_(loop),
       tracker(loop, tracker_options(options_)),
       lost_locks(options_, inodes_),
-      changes(meta_, known_names_, directories_, inodes_, flusher_, lost_locks, acks_),
+      changes(meta_, known_names_, directories_, inodes_, flusher_, lost_locks, acks_, log_quotas_),
       locks(loop_, meta_, lost_locks, options_),
       pages(loop_, meta_, inodes_, leases_, flusher_),
       attributes(meta_, known_names_, changes, inodes_, leases_, flusher_, atimes_),
-      xattrs(meta_, known_names_, changes, inodes_, flusher_, attributes),
+      xattrs(meta_, known_names_, changes, inodes_, flusher_, attributes, metadata_budget_),
       files(loop_,
             meta_,
             known_names_,
@@ -110,10 +117,9 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
              reader,
              view_files,
              writer,
+             quotas_,
              lost_locks,
              options_.clone_min),
-      space(
-          known_names_, chunks_, leases_, flusher_, pages, attributes, reader, quotas_, lost_locks),
       holes(loop_, meta_, chunks_, inodes_, flusher_, attributes) {
     known_names_.log().on_replay([this] { forget_names(); });
 }
@@ -167,6 +173,7 @@ MetaEvents Mount::meta_events() {
         for (const auto& [ino, inode] : inodes_.all()) pages.on_lease_gone(inode);
         known_names_.forget_all();
         directories_.on_session_lost();
+        loans_.forget();
         leases_.on_session_lost();
         known_names_.log().lose_session();
         reader.resume();
@@ -181,7 +188,8 @@ MetaEvents Mount::meta_events() {
         log.hurry(position);
         return true;
     };
-    on.on_quota = [this](const wire::MetaReplyT& reply) { quotas_.learn(reply); };
+    on.on_quota = [this](const auto& reply) { quotas_.learn(reply), loans_.learn(reply); };
+    on.wait_for_quota = [this](const Task& then) { return quotas_.wait_for_freed_space(then); };
     on.lay_log_over = [this](wire::AttrT* attr) { known_names_.log().lay_over(attr); };
     return on;
 }
@@ -207,6 +215,7 @@ void Mount::on_change_failed(const NameLog::Entry& entry) {
 void Mount::forget_names() {
     known_names_.forget_all();
     directories_.give_all_back();
+    loans_.forget();
 }
 
 void Mount::describe_host(std::string kernel_release, bool restarts) {
@@ -256,6 +265,7 @@ void Mount::flush_all(const Task& done) { flusher_.flush_each(Inodes::Table(inod
 
 void Mount::on_recall(const wire::RecallT& recall) {
     using Kind = wire::RecallKind;
+    if (recall.of_loan) return loans_.on_recall(InodeId{recall.ino});
     if (recall.of_directory && planted_bug("client.directory_recall_unheard")) return;
     if (recall.of_directory) return directories_.on_recall(recall);
     if (recall.kind == Kind::locks || recall.kind == Kind::break_locks)
@@ -326,10 +336,13 @@ void Mount::connect() {
             if (inode->dirty()) directories_.keep(known_names_.cache().leased_under(ino));
         }
         directories_.tick();
+        loans_.tick();
         acks_.forget_committed();
         locks.tick();
         appends.tick();
         kernel().tick();
+        known_names_.eviction().tick();
+        names.tick();
         meta_.views.drop_unused();
         inodes_.untold().forget_threads(options_.is_dying);
     });
@@ -437,6 +450,8 @@ ClientStatus Mount::status() const {
     status.open_handles = inodes_.handles().size();
     status.dirty_bytes = flusher_.dirty_bytes();
     status.cached_bytes = cache_budget_->bytes();
+    status.metadata_bytes = metadata_budget_.bytes();
+    status.metadata_evicted_bytes = metadata_budget_.evicted_bytes();
     for (const auto& [ino, inode] : inodes_.all()) {
         if (inode->lease.held()) ++status.leases;
         if (!inode->idle()) status.inodes.push_back(inode->describe());

@@ -75,6 +75,7 @@ private:
     OwnLoop loop_;
     const ClientOptions options_;
     const std::shared_ptr<CacheBudget> cache_budget_;
+    MetadataBudget metadata_budget_{loop_, options_.metadata_cache_limit};
     Lanes lanes_;
     LaneTransport way_{lanes_, 0};  // of the volume, once group 0 has named it
     Inodes inodes_;
@@ -86,6 +87,8 @@ private:
     Flusher flusher_;
     EarlyAcks acks_{loop_, meta_, known_names_, flusher_, options_};
     Quotas quotas_;
+    QuotaLoans loans_{loop_, meta_, known_names_.log()};
+    LogQuotas log_quotas_{meta_, known_names_.cache(), directories_, quotas_, loans_};
     Leases leases_;
     Atimes atimes_;
     Timer tick_timer_;
@@ -106,10 +109,12 @@ public:
     Writer writer;
     ViewFiles view_files;
     Copier copier;
-    Space space;
+    Space space{
+        known_names_, chunks_, leases_, flusher_, pages, attributes, reader, quotas_, lost_locks};
     Holes holes;
+    MetadataBudget::Account kernel_nodes{metadata_budget_, [](uint64_t) {}};
     AppendCalls appends{loop_, inodes_, pages, options_};
-    DirectoryPrefetch prefetch{known_names_, inodes_, files, reader};
+    DirectoryPrefetch prefetch{metadata_budget_, known_names_, inodes_, files, reader};
     Salvage salvage{loop_, recovery_paths_, inodes_, changes, files, writer};
     LockFence lock_fence{options_, meta_, inodes_, known_names_.log(), leases_, pages, locks};
 };

@@ -492,6 +492,12 @@ void Vfs::set_kernel_caches(KernelCaches kernel) { mount_->kernel().set_kernel(s
 
 void Vfs::kernel_counts(InodeId ino, int64_t more) {
     if (ViewNumbers::is_view(ino)) mount_->count_view(ino, more);
+    if (more < 0) mount_->files.kernel_forgot(ino);
+}
+
+// Only the kernel can evict these, so they must not starve the caches.
+void Vfs::set_kernel_node_bytes(uint64_t bytes) {
+    mount_->kernel_nodes.set(std::min(bytes, mount_->kernel_nodes.budget().limit() / 2));
 }
 
 void Vfs::take_from_kernel(InodeId ino, Task done) {

@@ -188,6 +188,8 @@ public:
     void take_from_kernel(InodeId ino, Task done);
     // It was told of the inode once more, or has forgotten so many times (view_numbers.h).
     void kernel_counts(InodeId ino, int64_t more);
+    // The memory that the caller needs for the kernel's nodes. The caches make room for it.
+    void set_kernel_node_bytes(uint64_t bytes);
 
     // --- the kernel's pages (pages.h) -------------------------------------------------------
     // Before any request is about pages. `sweep` ends when the kernel has obeyed; `drop` is for

@@ -7,7 +7,7 @@ lumeo_room(consensus metad/consensus LINKS lumeo_raft lumeo_env lumeo_wire lumeo
 lumeo_room(metad_service metad/service UNITS 4 LAYERS repair sessions chunks leader
     LINKS lumeo_consensus lumeo_namespace lumeo_placement lumeo_rpc)
 lumeo_room(metad_backup metad/backup LINKS lumeo_consensus lumeo_namespace lumeo_backup lumeo_admin)
-lumeo_room(metad_jobs metad/jobs UNITS 2 LAYERS restore snapshots volumes base
+lumeo_room(metad_jobs metad/jobs UNITS 2 LAYERS restore snapshots trees volumes base
     LINKS lumeo_metad_service lumeo_admin)
 lumeo_room(metad_admin metad/admin UNITS 5 LAYERS routes health history LINKS lumeo_metad_jobs lumeo_metad_backup)
 lumeo_room(metad metad LINKS lumeo_metad_admin lumeo_config)

@@ -35,7 +35,8 @@ std::string ClientStatus::text() const {
     std::string lines = fmt::format(
         "session {} leader {} lease {} open {} dirty_bytes {} cached_bytes {} meta_requests {} "
         "chunk_requests {} retries {} corrupt_reads {} writes_lost {}\n"
-        "changes_logged {} changes_lost {} recalls_waited_out {} recovery_pending {}\n",
+        "changes_logged {} changes_lost {} recalls_waited_out {} recovery_pending {}\n"
+        "metadata_bytes {} metadata_evicted_bytes {}\n",
         session,
         leader,
         lease_valid ? "valid" : "lost",
@@ -50,7 +51,9 @@ std::string ClientStatus::text() const {
         changes_logged,
         changes_lost,
         recalls_waited_out,
-        recovery_pending);
+        recovery_pending,
+        metadata_bytes,
+        metadata_evicted_bytes);
     for (const auto& op : waiting) {
         lines += fmt::format("waiting {} inode {} pid {} for {} ms: {}\n",
                              op.name,

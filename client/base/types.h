@@ -19,6 +19,7 @@
 #include "common/base/limits.h"
 #include "common/base/lock.h"
 #include "common/base/result.h"
+#include "common/base/xattr_set.h"
 
 namespace lumeofs::auth {
 class TokenKeys;
@@ -112,6 +113,7 @@ struct Attr {
     Nanos name_time = 0;
     uint64_t data_version = 0;  // of the committed contents; 0 before cluster format 3
     uint64_t reserved_end = 0;  // quotas are charged up to here, if it is beyond the size
+    XattrSet xattrs = {};
 };
 
 // The changes of a setattr: only the fields that are set. The *_now flags mean the cluster's time.
@@ -275,7 +277,8 @@ struct ClientOptions {
     uint64_t read_ahead_max = uint64_t{16} << 20;
     uint64_t clone_min = uint64_t{4} << 20;  // copy_file_range is quicker to copy fewer bytes
     uint64_t dirty_limit = kClientDirtyBytesMax;
-    uint64_t cache_limit = uint64_t{128} << 20;  // read-ahead blocks of all files together
+    uint64_t cache_limit = uint64_t{128} << 20;           // read-ahead blocks of all files together
+    uint64_t metadata_cache_limit = uint64_t{256} << 20;  // see MetadataBudget
     std::function<Deferred()> deferred = [] { return Deferred{}; };
     bool soft = false;  // give up with Errc::timedout after `timeo`
     Nanos timeo = 60 * kSecond;
@@ -312,6 +315,7 @@ struct OpStatus {
     Nanos waited = 0;
     std::string waits_for;  // "the metadata leader (3 metads tried)", "chunkd 5", …
 };
+// ClientStatus is large on purpose: it has a field for each figure of a mount.
 struct ClientStatus {
     uint64_t session = 0;         // 0 = none
     uint64_t sessions_lost = 0;   // how often the session, a file or the name log was taken from us
@@ -330,9 +334,11 @@ struct ClientStatus {
     uint64_t leases = 0;
     uint64_t dirty_bytes = 0;
     uint64_t cached_bytes = 0;
-    uint64_t bytes_shared = 0;    // by copy_file_range, instead of copied
-    uint64_t meta_requests = 0;   // sent to metads, ever (retries count)
-    uint64_t chunk_requests = 0;  // sent to chunkds, ever
+    uint64_t metadata_bytes = 0;          // in the caches of MetadataBudget
+    uint64_t metadata_evicted_bytes = 0;  // ever
+    uint64_t bytes_shared = 0;            // by copy_file_range, instead of copied
+    uint64_t meta_requests = 0;           // sent to metads, ever (retries count)
+    uint64_t chunk_requests = 0;          // sent to chunkds, ever
     uint64_t retries = 0;
     uint64_t corrupt_reads = 0;       // replies of a chunkd whose checksum did not match
     std::vector<std::string> inodes;  // those that are in use, in words

@@ -13,6 +13,7 @@ constexpr int64_t kPrefetchPageEntries = 256;  // about, with attributes
 constexpr int64_t kEntriesPerMiss = 16;
 constexpr int64_t kEntriesPerAbsentName = 4;  // every create looks one up
 constexpr int64_t kEntriesPerHit = 2;
+constexpr int64_t kSkippedPerEntry = 64;
 constexpr uint64_t kBudgetPerEntryOwed = 512;  // about the size of an entry
 
 constexpr size_t kDirectoriesPerVisit = 8;  // the credit of one visit is never spent
@@ -97,11 +98,17 @@ void ListingPrefetch::fetch_next(const Caller& caller, InodeId dir, bool plus) {
         return;
     const NameCache& cache = names_.cache();
     std::optional<uint64_t> cookie = plus ? directory.cookie : cache.unlisted_from(dir);
-    if (const KeptListing* listing = plus ? cache.listing(dir) : nullptr)
-        cookie = listing->skip(directory.cookie, [&](InodeId ino) { return cache.has_attr(ino); });
+    int64_t skipped = 0;
+    if (const KeptListing* listing = plus ? cache.listing(dir) : nullptr) {
+        cookie = listing->skip(directory.cookie, [&](InodeId ino) {
+            ++skipped;
+            return cache.has_attr(ino);
+        });
+    }
     if (cookie) return fetch(caller, dir, *cookie, plus, dir);
     directory.cookie = 0;
-    directory.credit = 0;
+    // Otherwise every few misses would scan a huge directory that lacks nothing else.
+    directory.credit = -skipped / kSkippedPerEntry;
 }
 
 // `origin`: the directory that the program is in.

@@ -9,7 +9,8 @@ namespace {
 
 constexpr Nanos kIdleNamesKept = 10 * kMinute;
 constexpr size_t kLeasesPerReturn = 2048;
-constexpr size_t kIgnoredReturnsMax = 128 * 1024;  // half of what release 0.2.0 grants
+constexpr size_t kIgnoredReturnsMax = 128 * 1024;   // half of what release 0.2.0 grants
+constexpr size_t kUnstatedLeaseLimit = 128 * 1024;  // the other half
 
 }  // namespace
 
@@ -44,9 +45,9 @@ void NameEviction::shrink_to(uint64_t most_bytes, size_t most_leases) {
 
 void NameEviction::tick() {
     cache_.set_time(loop_.now());
-    const size_t limit = cache_.grants().limit();
-    if (limit != 0 && cache_.leases() > limit - limit / 16)
-        shrink_to(UINT64_MAX, limit - limit / 8);
+    const size_t stated = cache_.grants().limit();
+    const size_t limit = stated != 0 ? stated : kUnstatedLeaseLimit;
+    if (cache_.leases() > limit - limit / 16) shrink_to(UINT64_MAX, limit - limit / 8);
     if (loop_.now() >= next_sweep_) {
         next_sweep_ = loop_.now() + kMinute;
         cache_.evict_unused(kIdleNamesKept, is_busy_);

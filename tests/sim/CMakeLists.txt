@@ -4,8 +4,8 @@ add_executable(lumeo_sim sim_main.cc planted.cc run.cc trouble.cc trouble_kinds.
     trouble_orders.cc checkers.cc promises.cc restore.cc workload_private.cc
     workload.cc workload_shared.cc workload_log.cc workload_clones.cc modes.cc private_file.cc history.cc
     kernel.cc lease_watch.cc lock_book.cc lockers.cc name_kernel.cc name_history.cc namers.cc nester.cc
-    program.cc keepers.cc keepers_snapshots.cc depositor.cc stripers.cc appender.cc pollers.cc
-    volumes.cc pending_files.cc claimer.cc publisher.cc overwriter.cc launcher.cc uploader.cc
+    program.cc keepers.cc keepers_snapshots.cc borrower.cc depositor.cc stripers.cc appender.cc pollers.cc
+    volumes.cc pending_files.cc claimer.cc publisher.cc overwriter.cc launcher.cc uploader.cc loaders.cc
     maintainer.cc)
 set_target_properties(lumeo_sim PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
 target_link_libraries(lumeo_sim PRIVATE lumeo_simcluster)
@@ -39,7 +39,7 @@ lumeo_seeds(outages 4 30 outages)
 lumeo_seeds(restores 2 20 restore,snapshots,clones,coding)
 lumeo_seeds(clones 3 30 clones)
 lumeo_seeds(keys 3 20 keys)
-lumeo_seeds(stripers 3 20 only-sharers,appenders,pollers)
+lumeo_seeds(stripers 3 20 only-sharers,appenders,pollers,loaders)
 lumeo_seeds(publishers 4 60 only-publishers)
 lumeo_seeds(deployers 3 30 deployers,maintenance,kill,pause-leader,client-sleeps,reset,-all)
 lumeo_seeds(format_2 1 20 format-2,publishers,host-loss,cut-with-leader)

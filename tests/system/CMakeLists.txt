@@ -22,7 +22,7 @@ lumeo_cluster_test(manual 100 tests/system/manual/run)
 lumeo_cluster_test(mirror 70 tests/system/mirror/run --mebibytes 9 --skip another_volume)
 lumeo_cluster_test(mirror_long 600 LONG system tests/system/mirror/run long)
 lumeo_cluster_test(names 35 tests/system/names/run --entries 500 --files 60 --repeat 1
-    collide=10 recall=1 relay=120 together=100 appends=4 reopen=50 mounts=3 servers=2)
+    collide=10 recall=1 relay=120 contended together=100 appends=4 reopen=50 mounts=3 servers=2)
 lumeo_cluster_test(names_full 200 LONG system tests/system/names/run)
 lumeo_cluster_test(names_sole_writer 200 LONG system tests/system/names/run --options sole_writer)
 lumeo_cluster_test(names_long 200 LONG system tests/system/names/run relay together --count 2000)

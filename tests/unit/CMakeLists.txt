@@ -72,6 +72,8 @@ lumeo_planted(consensus consensus.shared_log_unread CASE "what the shared log ha
 lumeo_planted(consensus consensus.older_disk_votes CASE "a disk that is put back to an older*")
 lumeo_unit(namespace metad/namespace MESSAGES LINKS lumeo_namespace lumeo_simsqlite)
 lumeo_planted(namespace ns.pages_unchecked CASE "a read of part of a page*")
+lumeo_planted(namespace ns.rollback_keeps_sums CASE "cold pages: random commands*")
+lumeo_planted(namespace ns.void_read_is_used CASE "cold pages: random commands*")
 lumeo_planted(namespace ns.single_mark CASE "truncate: a member that skips epochs*")
 lumeo_unit(placement metad/placement LINKS lumeo_placement)
 lumeo_unit(metad_service metad/service MESSAGES LINKS lumeo_metad_admin)
@@ -141,6 +143,7 @@ lumeo_planted(names metad.query_revokes metad.covered_is_cached client.log_not_f
     client.flushed_directory_alone client.listing_endless
     client.append_call_split client.no_directory_prefetch ns.rename_depth_unchecked
     metad.unknown_writer_trusted)
+lumeo_planted(names metad.permissions_not_recalled FILE "*permission_lease_test.cc")
 lumeo_planted(names client.lent_not_declared FILE "*kernel_recalls_test.cc")
 lumeo_planted(names client.spare_trusted ns.spare_of_another FILE "*spare_chunks_test.cc")
 lumeo_unit(outage outage MESSAGES LINKS lumeo_client_fixture)
@@ -165,7 +168,8 @@ lumeo_unit(leases leases MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(leases metad.writer_ignores_readers metad.holder_skips_recall metad.first_writer_answers
     metad.span_without_end ns.partial_cuts_tail client.partial_knows_size client.reads_outside_span
     client.writes_outside_span client.locked_write_buffered client.cached_survives_attach
-    client.appends_conflict metad.leases_not_inherited)
+    client.appends_conflict metad.leases_not_inherited
+    client.pages_of_any_version client.compact_file_reads_zeros)
 lumeo_unit(erasure erasure MESSAGES LINKS lumeo_client_fixture)
 lumeo_test(unit_erasure_every_step unit LONG simulator SECONDS 180
     COMMAND env LUMEO_LONG=1 $<TARGET_FILE:unit_erasure> "-tc=*between any two steps*")
@@ -175,6 +179,7 @@ lumeo_planted(sharing store.relatives_unshared metad.family_scatters chunkd.froz
 lumeo_unit(snapshots snapshots MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(snapshots metad.rollback_overwrites metad.rollback_misses_deletion
     metad.rollback_stops_at_once metad.rollback_checks_once metad.rollback_never_prunes)
+lumeo_planted(snapshots ns.job_leaves_tree metad.job_forgets_links FILE "*tree_jobs_test.cc")
 lumeo_unit(access access MESSAGES LINKS lumeo_client_fixture)
 target_sources(unit_access PRIVATE access/fixture.cc)
 lumeo_unit(fuse fuse MESSAGES LINKS lumeo_fuse)

@@ -41,7 +41,10 @@ Leader::Leader(Loop& loop_in,
              {[this](const PendingRecall& recall) { send_recall(recall); },
               [this](InodeId ino) { return state.taken(ino); },
               [this](InodeId ino, std::function<void()> done) { take(ino, std::move(done)); }}),
-      readers(term, [this](const PendingRecall& recall) { send_recall(recall); }),
+      readers(
+          term,
+          [this](const PendingRecall& recall) { send_recall(recall); },
+          [this](SessionId id) { return sessions.contains(id) ? sessions.find(id)->grants : 0; }),
       pace(settings.recovery_rate, settings.joins_per_node, cluster->copy_budget),
       requests(std::make_shared<RequestStats>(loop)) {
     apply_settings(*this, settings_in);

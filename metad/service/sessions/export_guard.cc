@@ -251,7 +251,9 @@ void ExportGuard::give_out(wire::MetaReplyT* reply) const {
     for (const auto& outcome : reply->outcomes) give_out(outcome.get());
 }
 
-void ExportGuard::give_out_xattr(std::string_view name, Bytes* value) const {
+void ExportGuard::give_out_xattr(std::string_view name, uint32_t mode, Bytes* value) const {
+    if (const auto acl = name == kAclName ? Acl::parse(*value) : std::nullopt)
+        *value = acl->with_mode(mode).bytes();
     if (!hides_ids()) return;
     map_acl(name, value, [this](uint32_t id, bool is_group) {
         return wire::at_client(*ids_, id, is_group);
@@ -270,7 +272,7 @@ void ExportGuard::add_xattrs(wire::MetaReplyT* reply) const {
             const std::optional<View> stored = hides_ids() ? set.find(name) : std::nullopt;
             if (!stored) continue;
             Bytes acl(stored->begin(), stored->end());
-            give_out_xattr(name, &acl);
+            give_out_xattr(name, attr->mode, &acl);
             set = set.with(name, View(acl));
         }
         if (set.encoded().size() > room) return;

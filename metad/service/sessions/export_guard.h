@@ -41,7 +41,8 @@ public:
     void give_out(wire::MetaReplyT* reply) const;
     // Fills Attr.xattrs. Requires: the reply's attributes were read in this task.
     void add_xattrs(wire::MetaReplyT* reply) const;
-    void give_out_xattr(std::string_view name, Bytes* value) const;
+    // An access ACL also gets `mode`, which the file's writer may have shown and not committed.
+    void give_out_xattr(std::string_view name, uint32_t mode, Bytes* value) const;
     bool hides_ids() const { return ids_ && ids_->hides(); }
 
 private:

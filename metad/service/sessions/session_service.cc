@@ -8,6 +8,7 @@
 #include "metad/namespace/writer_name.h"
 #include "metad/service/chunks/config_service.h"
 #include "metad/service/leader/addresses.h"
+#include "metad/service/leader/preload.h"
 #include "metad/service/sessions/export_guard.h"
 
 namespace lumeofs::metad {
@@ -55,6 +56,14 @@ Status rekey(Leader& leader, SessionFencing& fencing, SessionId id, uint64_t cre
     return Status(Errc::unavailable, "the session is changing its key");
 }
 
+wire::MetaReplyT take_read_leases(Leader& leader, LiveSession& session, const wire::GiveBackT& op) {
+    wire::MetaReplyT reply;
+    if (op.read_leases.empty()) return reply;
+    reply.grant_number = ++session.grants;
+    reply.kept = leader.readers.take_returned(session.id, op.read_leases, op.last_grant);
+    return reply;
+}
+
 }  // namespace
 
 SessionService::SessionService(Leader& leader, ConfigService& configs)
@@ -82,19 +91,18 @@ void SessionService::handle(const std::shared_ptr<RpcPeer>& peer, const RpcReque
                       !is_failure(static_cast<Errc>(reply.errc)));
         responder.reply_ok(encoded(reply));
     };
+    const auto asked = std::make_shared<const wire::SessionRequestT>(std::move(*message));
     // A leader that was deposed and does not know it yet must not renew or grant anything [26].
-    leader_.consensus.read_barrier(
-        leader_.guarded([this,
-                         peer,
-                         answer,
-                         message = std::make_shared<wire::SessionRequestT>(std::move(*message))](
-                            const Status& status) {
-            if (!status.is_ok()) {
-                answer(session_error(status.code(), status.text()));
-            } else {
-                dispatch(peer, *message, answer);
-            }
+    const Task serve = [this, peer, answer, asked] {
+        leader_.consensus.read_barrier(leader_.guarded([=, this](const Status& status) {
+            if (!status.is_ok()) return answer(session_error(status.code(), status.text()));
+            dispatch(peer, *asked, answer);
         }));
+    };
+    LiveSession* session = leader_.session_of(*peer, SessionId{asked->session});
+    if (!session || preload(leader_, asked, serve)) return serve();
+    // A mount cannot renew before its attach is answered.
+    if (asked->op.AsAttach()) session->last_renewed = leader_.loop.now();
 }
 
 // Others may wait for all else that a session says, or its lease depends on it.
@@ -133,8 +141,7 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
     if (const auto* op = request.op.AsOpen()) {
         recovery_.when_done([this, id, op = *op, answer] { files_.open(id, op, answer); });
     } else if (const auto* release = request.op.AsRelease()) {
-        close_file(id, InodeId{release->ino});
-        for (uint64_t ino : release->others) close_file(id, InodeId{ino});
+        close_files(id, *release);
         answer({});
     } else if (const auto* acquire_op = request.op.AsAcquireLease()) {
         recovery_.when_done(
@@ -143,6 +150,7 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
         recovery_.when_done(
             [this, id, ino = InodeId{pages->ino}, answer] { files_.share_pages(id, ino, answer); });
     } else if (const auto* locks = request.op.AsLocks()) {
+        leader_.leases.make_ordinary(id, InodeId{locks->ino});
         // A file may leave the export while it is open: its locks can still be given up.
         const bool is_open = leader_.leases.has_open(id, InodeId{locks->ino});
         const Status inside = ExportGuard(leader_, id).check_inside(InodeId{locks->ino});
@@ -152,7 +160,7 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
         leader_.leases.give_back(id, InodeId{back->ino}, leader_.loop.now());
         for (uint64_t ino : back->others)
             leader_.leases.give_back(id, InodeId{ino}, leader_.loop.now());
-        answer({});
+        answer(take_read_leases(leader_, *session, *back));
     } else if (request.op.AsGiveBackRead()) {
         leader_.readers.drop_session(id);
         answer({});
@@ -179,9 +187,11 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
     }
 }
 
-void SessionService::close_file(SessionId id, InodeId ino) {
-    files_.close(id, ino);
-    orphans_.check_closed(id, ino);
+void SessionService::close_files(SessionId id, const wire::ReleaseT& op) {
+    std::vector<InodeId> closed{InodeId{op.ino}};
+    for (const uint64_t ino : op.others) closed.emplace_back(ino);
+    for (const InodeId ino : closed) files_.close(id, ino);
+    orphans_.check_closed(id, closed);
 }
 
 void SessionService::acknowledge_recall(SessionId id, const wire::RecallAckT& ack) {
@@ -354,6 +364,7 @@ std::vector<InodeId> SessionService::declare(LiveSession& session) {
         if (open.readers + open.writers > 0) leases.add_opener(id, ino, open.writers > 0);
         if (open.executes) leases.set_use(id, ino, FileUse::execute, true);
         declared.insert(ino);
+        leases.make_ordinary(id, ino);
         locks_.attached(session, open);
         if (open.abandoned && !planted_bug("metad.abandoned_tail_stays")) lost.push_back(ino);
         if (mode == Lease::none) {
@@ -372,6 +383,7 @@ std::vector<InodeId> SessionService::declare(LiveSession& session) {
             lost.push_back(ino);
         }
     }
+    leases.abandon_passive(id);
     for (InodeId ino : leases.opened_by(id)) {
         if (declared.contains(ino)) {
             continue;  // an open that was in doubt: asked again by the client
@@ -453,7 +465,7 @@ void SessionService::close_session(SessionId id, const Answer& answer) {
         // A client that stops need not release its files first.
         const std::vector<InodeId> opened = leader_.leases.opened_by(id);
         fencing_.finish_end(id);
-        for (const InodeId ino : opened) orphans_.check_closed(id, ino);
+        orphans_.check_closed(id, opened);
         answer({});
     });
 }
@@ -473,6 +485,7 @@ void SessionService::evict(SessionId id, std::function<void()> fenced) {
 
 void SessionService::tick() {
     fencing_.enforce_recalls();
+    leader_.leases.sweep_abandoned();
     std::vector<SessionId> silent, absent, ending, revoked;
     for (const auto& [id, session] : leader_.sessions) {
         const Nanos silent_for = fencing_.silence(session.last_renewed);

@@ -17,6 +17,7 @@
 #include "metad/service/sessions/directory_news.h"
 #include "metad/service/sessions/dormant_sessions.h"
 #include "metad/service/sessions/file_leases.h"
+#include "metad/service/sessions/loan_recalls.h"
 #include "metad/service/sessions/orphan_keeper.h"
 
 namespace lumeofs::metad {
@@ -46,6 +47,7 @@ public:
     LockService& locks() { return locks_; }
     DirectoryNews& news() { return news_; }
     DirectoryLeases& directories() { return directories_; }
+    LoanRecalls& loans() { return loans_; }
     Gates& gates() { return gates_; }
     KeyMemory& memory() { return memory_; }
 
@@ -69,7 +71,7 @@ private:
                 const Answer& answer);
     void renew(LiveSession& session, const wire::RenewT& op, const Answer& answer);
     void acknowledge_recall(SessionId id, const wire::RecallAckT& ack);
-    void close_file(SessionId id, InodeId ino);
+    void close_files(SessionId id, const wire::ReleaseT& op);
     void close_session(SessionId id, const Answer& answer);
     void dispatch(const std::shared_ptr<RpcPeer>& peer,
                   const wire::SessionRequestT& request,
@@ -90,6 +92,7 @@ private:
         locks_,
         fencing_,
         {.tick_sessions = [this] { tick(); }, .evict = [this](SessionId id) { evict(id, [] {}); }}};
+    LoanRecalls loans_{leader_, fencing_};
     OrphanKeeper orphans_{leader_, dormant_};
     FileLeases files_{leader_, locks_, memory_, gates_, directories_, hold_back_, fencing_};
 };
