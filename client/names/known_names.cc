@@ -135,8 +135,16 @@ std::optional<ListedNames> KnownNames::listed(const Caller& caller,
                                               const wire::ReadDirT& op) const {
     const KeptListing* listing = counts(caller) ? cache_.listing(InodeId{op.ino}) : nullptr;
     if (!listing) return std::nullopt;
-    return listing->behind(op.cookie,
-                           [&](InodeId ino) { return !op.plus || cache_.has_attr(ino); });
+    bool has_gap = false;
+    std::optional<ListedNames> names = listing->behind(op.cookie, [&](InodeId ino) {
+        has_gap = op.plus && !cache_.has_attr(ino);
+        return !has_gap;
+    });
+    // Missing attributes need a request anyway, and must not shorten the caller's page.
+    constexpr size_t kLeastEntryBytes = 160;  // struct fuse_direntplus with a short name
+    if (names && has_gap && names->entries.size() < op.max_bytes / kLeastEntryBytes)
+        return std::nullopt;
+    return names;
 }
 
 Nanos KnownNames::lend_attr(const Caller& caller, const Attr& attr) {

@@ -25,6 +25,16 @@ constexpr size_t kLevelsAscendedMax = 64;
 constexpr uint32_t kIdleTicksMax = 20;
 constexpr size_t kManyDirectories = 16 * 1024;  // then they are remembered for one tick
 
+// The cookie of `first`, if `second` follows it directly.
+std::optional<uint64_t> cookie_between(const KeptListing& listing, InodeId first, InodeId second) {
+    InodeId previous;
+    const auto cookie = listing.skip(0, [&](InodeId ino) {
+        if (ino != second) previous = ino;
+        return ino != second;
+    });
+    return previous == first ? cookie : std::nullopt;
+}
+
 }  // namespace
 
 void ListingPrefetch::on_hit(const Caller& caller, InodeId dir) {
@@ -37,13 +47,18 @@ void ListingPrefetch::on_hit(const Caller& caller, InodeId dir) {
         fetch_next(caller, dir, true);
 }
 
-void ListingPrefetch::on_miss(const Caller& caller, InodeId dir, Miss miss) {
+void ListingPrefetch::on_miss(const Caller& caller, InodeId dir, Miss miss, InodeId found) {
     if (!may_fetch(caller, dir)) return;
     Directory& directory = directories_[dir];
     const bool plus = miss != Miss::absent_name;
     directory.idle_ticks = 0;
     directory.ahead = 0;
     earn(directory, plus ? kEntriesPerMiss : kEntriesPerAbsentName);
+    // A scan has reached a gap, which eviction may have left anywhere.
+    const InodeId before = std::exchange(directory.last_missed, found);
+    const KeptListing* listing = before && found ? names_.cache().listing(dir) : nullptr;
+    if (listing && directory.credit >= kPrefetchPageEntries && is_solvent())
+        directory.cookie = cookie_between(*listing, before, found).value_or(directory.cookie);
     if (++directory.misses < kMissesUntilListing && miss != Miss::only_attributes) return;
     fetch_next(caller, dir, plus);
     if (plus) enter(caller, dir);

@@ -25,7 +25,8 @@ public:
     explicit ListingPrefetch(KnownNames& names) : names_(names) {}
 
     void on_hit(const Caller& caller, InodeId dir);
-    void on_miss(const Caller& caller, InodeId dir, Miss miss);  // after the leader's answer
+    // After the leader's answer.
+    void on_miss(const Caller& caller, InodeId dir, Miss miss, InodeId found = {});
     void on_listing(const Caller& caller, InodeId dir, bool was_cached);  // of the first page
 
     bool is_fetching(InodeId dir) const;
@@ -40,6 +41,7 @@ private:
         int64_t credit = kEntryCreditMax;  // in entries
         int64_t ahead = 0;                 // entries fetched, less the hits since
         uint64_t cookie = 0;               // where attributes continue; 0: not in progress
+        InodeId last_missed;
         bool entered = false;
         bool fetching = false;
         uint32_t idle_ticks = 0;

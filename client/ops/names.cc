@@ -55,6 +55,16 @@ void refill(Listing& listing, ListedNames names) {
     }
 }
 
+// The directory or one of the next `count` entries has just left the cache.
+bool was_evicted(NameCache& cache, InodeId dir, const Listing& listing, ptrdiff_t count) {
+    const auto is_gone = [&cache](InodeId ino) {
+        return !cache.has(ino) && cache.grants().surplus().contains(ino);
+    };
+    const auto first = listing.entries.begin();
+    const auto end = first + std::min(count, std::ssize(listing.entries));
+    return is_gone(dir) || std::ranges::any_of(first, end, is_gone, &DirEntry::ino);
+}
+
 DirEntry dot(InodeId ino, const char* name, uint64_t cookie) {
     DirEntry entry;
     entry.name = name;
@@ -163,7 +173,7 @@ void Names::find(const Caller& caller, InodeId parent, const std::string& name, 
         } else if (known_.cache().has_attr(ino)) {
             const bool is_listed = child && known_.cache().listing(parent);
             prefetch_.on_miss(
-                caller, parent, is_listed ? Miss::only_attributes : Miss::existing_name);
+                caller, parent, is_listed ? Miss::only_attributes : Miss::existing_name, ino);
         }
         const InodePtr inode = answer.status.is_ok() ? inodes_.find(ino) : nullptr;
         // Our last commit is under way: only after it do we know how large the file is.
@@ -345,12 +355,16 @@ void Names::read_page(const Caller& caller,
         }
         done(std::move(filled));
     };
+    // After one page that it cannot cache, the kernel stops asking for attributes.
+    if (plus && was_evicted(known_.cache(), dir->ino, listing, max_bytes / kPlusBytes)) {
+        listing.entries.clear();
+        listing.at_end = false;
+    }
     if (follows && !listing.entries.empty() && (!plus || listing.kept)) return answer(false, page);
     wire::ReadDirT op;
     op.ino = dir->ino.value;
     op.cookie = cookie < kDotCookies ? 0 : cookie - kDotCookies;
-    const uint32_t page_bytes = plus && !listing.kept ? 1 : kPageBytes;
-    op.max_bytes = std::clamp(max_bytes, page_bytes, kMaxReaddirBytes);
+    op.max_bytes = max_bytes;
     op.plus = plus;
     auto take = [=, this](ListedNames names, bool fresh) mutable {
         if (cookie < kDotCookies)  // of the mount's root nothing outside is shown
@@ -362,6 +376,8 @@ void Names::read_page(const Caller& caller,
         listing.kept = true;
         return take(std::move(*names), false);
     }
+    const uint32_t page_bytes = plus && !listing.kept ? 1 : kPageBytes;
+    op.max_bytes = std::clamp(max_bytes, page_bytes, kMaxReaddirBytes);
     known_.list(caller, op, [=, this](const MetaAnswer& got) mutable {
         if (!got.status.is_ok()) return done(got.status);
         dir->listing->kept = !got.reply.kept.empty();

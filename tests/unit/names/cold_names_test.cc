@@ -87,6 +87,21 @@ TEST_CASE_FIXTURE(ColdNames,
     CHECK(reader.find(top, "c").is_ok());
 }
 
+TEST_CASE_FIXTURE(ColdNames, "recalled attributes do not shorten a page of a cached listing") {
+    fill(top, 3);
+    const InodeId last = writer.mkdir(top, "last")->ino;
+    settle();
+    Namer reader(c, 2, default_mount());
+    REQUIRE(reader.list(top).size() == 4);
+    fill(last, 1);
+    const HandleId dir =
+        *reader.wait<HandleId>([&](auto done) { reader.vfs->opendir(reader.caller, top, done); });
+    const DirPage page = *reader.wait<DirPage>(
+        [&](auto done) { reader.vfs->readdirplus(reader.caller, dir, 0, 4'096, done); });
+    CHECK(page.entries.size() == 6);
+    CHECK(page.at_end);
+}
+
 TEST_CASE_FIXTURE(ColdNames, "a walk of a cold tree seldom waits, and lists each directory once") {
     const std::function<void(InodeId, int)> grow = [&](InodeId dir, int depth) {
         for (int i = 0; i < 6 && depth > 0; ++i)
