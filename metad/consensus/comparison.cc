@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "metad/consensus/compare_entry.h"
 
 namespace lumeofs::consensus {
 namespace {
@@ -42,16 +43,13 @@ Comparison::Comparison(const Loop& loop,
       round_every_(round_every),
       differs_(std::move(differs)) {}
 
-// The entry has the revision of the comparison, and the place.
 void Comparison::compare(const raft::Entry& entry) {
-    constexpr size_t kHead = sizeof(uint64_t);
-    const View asked = entry.payload ? View(*entry.payload) : View();
     is_pending_ = false;
     found_ = right_ = {};
     place_ = next_ = {};
-    if (asked.size() < kHead) return;
-    if (get_le<uint64_t>(asked.data()) != raft_.state().comparison_revision()) return;
-    const Bytes place(asked.begin() + kHead, asked.end());
+    const std::optional<Bytes> asked = place_to_compare(entry, raft_.state());
+    if (!asked) return;
+    const Bytes& place = *asked;
     const Nanos began = loop_.now();
     Result<Compared> compared = raft_.state().compare(place);
     took_ = loop_.now() - began;
@@ -63,7 +61,7 @@ void Comparison::compare(const raft::Entry& entry) {
     if (!next_.empty()) preload_next();
 }
 
-// A step cannot wait for the disk without holding up the log, so the pause before it is used.
+// A step that waits for the disk holds up the log, so the pause before it is used.
 void Comparison::preload_next() {
     loading_.restart();
     const auto loaded = loading_.guard([this, began = loop_.now()] {

@@ -9,6 +9,7 @@
 
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "metad/consensus/compare_entry.h"
 
 namespace lumeofs::consensus {
 
@@ -202,6 +203,8 @@ void DurableRaft::apply() {
         events_.may_write();
     });
     // The core expects a snapshot to be installed before its next message.
+    const std::optional<Bytes> place = place_to_compare(*std::prev(end), state_);
+    if (place && !install_ && !state_.preload_comparison(*place, resume)) return;
     Result<std::vector<Bytes>> replies =
         install_ ? state_.apply(first, commands) : state_.try_apply(first, commands, resume);
     if (!replies) return fail(replies.status().with_context("applying the log"));
