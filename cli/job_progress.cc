@@ -20,6 +20,16 @@ void note_job_interrupt(int) {
     std::signal(SIGINT, SIG_DFL);
 }
 
+void catch_job_interrupt() {
+    if (std::signal(SIGINT, note_job_interrupt) == SIG_IGN) std::signal(SIGINT, SIG_IGN);
+}
+
+// An interrupt that has cancelled no job ends the program.
+void release_job_interrupt() {
+    if (std::signal(SIGINT, SIG_DFL) == SIG_IGN) std::signal(SIGINT, SIG_IGN);
+    if (job_interrupted != 0) std::raise(SIGINT);
+}
+
 Result<Json> poll_job(client::RemoteFs& fs, uint64_t id) {
     const bool shows_progress = isatty(STDERR_FILENO) == 1;
     for (const Nanos began = time_now();;) {
@@ -39,7 +49,10 @@ Result<Json> poll_job(client::RemoteFs& fs, uint64_t id) {
 
 Result<uint64_t> start_job(const std::function<Result<uint64_t>()>& start) {
     for (bool is_first = true;; is_first = false) {
+        // The job may exist before the reply arrives.
+        catch_job_interrupt();
         Result<uint64_t> id = start();
+        if (!id) release_job_interrupt();
         if (id.code() != Errc::again) return id;
         if (is_first) fmt::print(stderr, "lumeofs: waiting: {}\n", printable(id.status().text()));
         look_again_later(kSecond / 2);
@@ -47,10 +60,8 @@ Result<uint64_t> start_job(const std::function<Result<uint64_t>()>& start) {
 }
 
 Result<Json> await_job(client::RemoteFs& fs, uint64_t id) {
-    const auto before = std::signal(SIGINT, note_job_interrupt);
-    if (before == SIG_IGN) std::signal(SIGINT, SIG_IGN);
     Result<Json> job = poll_job(fs, id);
-    std::signal(SIGINT, before);
+    release_job_interrupt();
     return job;
 }
 

@@ -7,7 +7,7 @@
 
 namespace lumeofs::cli {
 
-// Repeats `start` while too many jobs run.
+// Repeats `start` while too many jobs run. If it succeeds, await_job must follow.
 Result<uint64_t> start_job(const std::function<Result<uint64_t>()>& start);
 // Shows progress on a terminal, and returns the ended job. SIGINT cancels it.
 Result<Json> await_job(client::RemoteFs& fs, uint64_t id);
