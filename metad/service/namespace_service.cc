@@ -422,10 +422,17 @@ void NamespaceService::notify_single(const RunningPtr& run) {
         add_changes(run, read_leases);
         advance(run, Phase::answer);
     };
-    // An answer that waits gives no read leases: others may change the same names meanwhile.
+    const auto parent_version = [this, run]() -> std::optional<uint64_t> {
+        const auto* rmdir = run->mutation.op.AsUnlink();
+        const auto parent = rmdir ? leader_.state.inode(InodeId{rmdir->parent}) : std::nullopt;
+        return parent ? std::optional(parent->version) : std::nullopt;
+    };
+    // An answer that waits gives read leases only if its names cannot have changed meanwhile.
     const bool waits =
         run->is_applied && !run->directories.empty() &&
-        sessions_.news().tell(run->mutation, run->directories, [go_on] { go_on(false); });
+        sessions_.news().tell(run->mutation, run->directories, [=, before = parent_version()] {
+            go_on(before && before == parent_version());
+        });
     if (!waits) go_on(true);
     if (run->may_cut) cut_();
 }

@@ -58,6 +58,30 @@ TEST_CASE("bulk: files that another host has read are removed in batches, and an
     CHECK(*tree.maker.read(open, 0, 10) == pattern(10, 10));
 }
 
+TEST_CASE("bulk: an rmdir that waits for another host keeps the parent cached, unless it changes") {
+    ExistingTree tree(2, 0);
+    Task followed;
+    ClientOptions options = default_mount();
+    options.follow = [&](const DirectoryNews& news) { followed = news.followed; };
+    Namer sole(tree.cluster, 2), other(tree.cluster, 3, options);
+    REQUIRE(other.find(kRootInode, "0").is_ok());
+    REQUIRE(sole.list(kRootInode).size() == 2);
+    bool is_removed = false;
+    sole.vfs->rmdir({}, kRootInode, "0", [&](const Status& got) { is_removed = got.is_ok(); });
+    tree.cluster.run_for(100 * kMillisecond);
+    REQUIRE(bool(followed));
+    bool is_recreated = false;
+    SUBCASE("unchanged") {}
+    SUBCASE("recreated") { REQUIRE((is_recreated = other.mkdir(kRootInode, "0").is_ok())); }
+    REQUIRE(!is_removed);
+    other.loop.post(followed);
+    tree.cluster.run_for(100 * kMillisecond);
+    REQUIRE(is_removed);
+    const uint64_t before = tree.cluster.traffic.queries;
+    CHECK(sole.find(kRootInode, "0").is_ok() == is_recreated);
+    CHECK((tree.cluster.traffic.queries > before) == is_recreated);
+}
+
 TEST_CASE("bulk: a silent reader of one file hardly delays changes of the others") {
     ExistingTree tree(1, 50);
     Namer sole(tree.cluster, 2), silent(tree.cluster, 3);
