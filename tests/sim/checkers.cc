@@ -70,7 +70,7 @@ void Checkers::rights() {
     if (leader == nullptr) return;
     metad::StateMachine& state = leader->state();
     for (const metad::ChunkRow& row : state.chunks(ChunkId{}, 200)) {
-        if (row.origin && !state.any_chunk(row.origin))
+        if (row.origin && !state.any_chunk(row.origin) && cluster_.leader() == leader)
             cluster_.fail(fmt::format("I20: the origin of chunk {} is gone", row.id.value));
         if (row.references == 1 || !row.owner) continue;
         const auto grant = state.grant_for(row.owner, row.index, {}, true);
@@ -94,7 +94,8 @@ void Checkers::holds() {
         const auto [ino, id] = hold;
         const metad::LiveSession* session = leader->sessions.find(id);
         if (!state.session(id) || (session && session->known) || state.place_of(ino)) return true;
-        if (std::ranges::count(state.holders_of(ino), id) == 0)
+        // A read that hits a bad sector finds no rows, and ends the metad.
+        if (std::ranges::count(state.holders_of(ino), id) == 0 && cluster_.leader() == server)
             cluster_.fail(
                 fmt::format("I35: session {} has lost its orphan {}", id.value, ino.value));
         return false;
