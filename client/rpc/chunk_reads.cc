@@ -81,7 +81,9 @@ ChunkClient::ReadPtr ChunkClient::new_read(InodeId ino,
     read->length = range.length;
     read->done = std::move(done);
     // The same megabytes go to the same member, which may have them in memory.
-    read->start = read->chunk->grant.chunk + range.offset / (uint64_t{4} << 20);
+    // A stream's default window of 16 MiB must divide evenly among three replicas.
+    const uint64_t runs = range.length > FlowWindow::kSmallBytes ? 3 : 4;
+    read->start = read->chunk->grant.chunk + range.offset * runs / (uint64_t{16} << 20);
     read->settled = events_.reads_settled(ino) && !read->chunk->grant.stripe;
     if (read->settled) read->start = 0;
     hedge_bytes_ = std::min(hedge_bytes_ + range.length / kHedgeShare, kHedgeBurstBytes);

@@ -18,7 +18,7 @@ void FlowWindow::submit(Transfer transfer) {
 }
 
 std::list<FlowWindow::Transfer>::iterator FlowWindow::next_to_start() {
-    const bool turn_lasts = turn_bytes_ < std::min(kTurnBytesMax, limit_ / 2);
+    const bool turn_lasts = turn_bytes_ < std::min(kTurnBytesMax, limit_ / 8);
     auto best = waiting_.end();
     uint64_t least = UINT64_MAX;
     for (auto next = waiting_.begin(); next != waiting_.end(); ++next) {
