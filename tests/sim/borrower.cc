@@ -45,6 +45,7 @@ private:
     void start() {
         const auto made = [this](const Result<Attr>& dir) {
             if (!dir) return finish_round();
+            made_ = dir->ino;
             const bool is_quick = random_.chance(1, 3);
             fill(dir->ino, is_quick ? kBorrowedLimit : 12, is_quick ? kMillisecond : 2 * kSecond);
         };
@@ -64,17 +65,28 @@ private:
         soon(4 * kSecond, [this] { begin(); });
     }
 
+    // The rmdir of a crashed predecessor may arrive at any time.
+    template <typename Checked>
+    auto unless_inherited(InodeId dir, Checked checked) {
+        return [=, this](const auto& result) {
+            const bool is_gone = result.code() == Errc::noent || result.code() == Errc::stale;
+            is_gone&& dir != made_ ? finish_round() : checked(result);
+        };
+    }
+
     void empty(InodeId dir) {
-        list(dir, then("list", [=, this](const Result<client::DirPage>& page) {
-                 std::vector<std::string> names;
-                 for (const client::DirEntry& entry : page->entries) {
-                     if (!entry.name.starts_with('.')) names.push_back(entry.name);
-                 }
-                 if (!names.empty()) return remove(dir, names);
-                 // The last request of a crashed client may arrive after the listing.
-                 const auto removed = [this](const Status&) { finish_round(); };
-                 vfs_.rmdir({}, top_, home_, then("rmdir", removed, Errc::notempty));
-             }));
+        const auto listed = [=, this](const Result<client::DirPage>& page) {
+            std::vector<std::string> names;
+            for (const client::DirEntry& entry : page->entries) {
+                if (!entry.name.starts_with('.')) names.push_back(entry.name);
+            }
+            if (!names.empty()) return remove(dir, names);
+            // The last creation of a crashed client may arrive after the listing.
+            const auto removed = [this](const Status&) { finish_round(); };
+            vfs_.rmdir(
+                {}, top_, home_, unless_inherited(dir, then("rmdir", removed, Errc::notempty)));
+        };
+        list(dir, unless_inherited(dir, then("list", listed)));
     }
 
     void remove(InodeId dir, std::vector<std::string> names) {
@@ -89,7 +101,7 @@ private:
 
     const bool of_group_;
     const std::string home_ = std::to_string(client_);
-    InodeId top_;
+    InodeId top_, made_;
 };
 
 }  // namespace
