@@ -25,4 +25,33 @@ struct Holdings {
     bool operator==(const Holdings&) const = default;
 };
 
+// The metads store a RangeDigest for each chunkd and range of IDs (Feature::range_digests), so the
+// size of a range and the hash are part of the format. Range n has the IDs in
+// (n * kIdsPerRange, (n + 1) * kIdsPerRange].
+inline constexpr uint64_t kIdsPerRange = 65'536;
+
+constexpr uint64_t range_of(ChunkId chunk) { return (chunk.value - 1) / kIdsPerRange; }
+constexpr ChunkId end_of_range(ChunkId chunk) {
+    return ChunkId{(range_of(chunk) + 1) * kIdsPerRange};
+}
+
+// Independent of the order, so that IDs can be added and removed, and ranges combined.
+struct RangeDigest {
+    uint32_t count = 0;
+    uint64_t sum = 0;  // the exclusive or of the hashes
+
+    static constexpr uint64_t hash(uint64_t value) {
+        for (int round = 0; round < 3; ++round) {
+            value *= 0x9E3779B97F4A7C15ULL;
+            value ^= value >> 32;
+        }
+        return value;
+    }
+    void add(ChunkId chunk) {
+        ++count;
+        sum ^= hash(chunk.value);
+    }
+    bool operator==(const RangeDigest&) const = default;
+};
+
 }  // namespace lumeofs::wire

@@ -214,6 +214,8 @@ public:
     // The copies that `node` should hold in (after, end]. Nothing if a copy there is about to come
     // or to go, or if there are more than `count` (kCopiesPerSum at most).
     std::optional<wire::Holdings> holdings(NodeId node, ChunkId after, ChunkId end, uint32_t count);
+    // The same from the stored digests: see HoldingTable::digest().
+    std::optional<wire::RangeDigest> range_digest(NodeId node, ChunkId after, ChunkId end);
     // Copies that `node` has kept of chunks of which it is no member any more, nor the joiner.
     std::vector<AbsentCopy> absent_chunks(NodeId node, ChunkId after, uint32_t limit);
     // Garbage at `node` of chunks in (after, last] that live on elsewhere.

@@ -97,7 +97,7 @@ bool count_owners(OpContext& ctx) {
 bool has_cleanup(Tables& t, const wire::ApplyCleanupT& op, Nanos now) {
     return t.cleanup.first() || t.sessions.next_ending({}) || !t.snapshots.removed().empty() ||
            t.tree.accounting() == Accounting::counting || t.chunk_users.indexed_to() ||
-           next_to_purge(t, op, now);
+           t.holdings.built_to() || next_to_purge(t, op, now);
 }
 
 Reply cleanup(OpContext& ctx, const wire::ApplyCleanupT& op) {
@@ -117,8 +117,11 @@ Reply cleanup(OpContext& ctx, const wire::ApplyCleanupT& op) {
     const bool counted = count_owners(ctx);
     const std::optional<Piece> indexed = ctx.t.chunk_users.indexed_to();
     if (indexed) ctx.t.chunk_users.index_after(*indexed);
+    const std::optional<ChunkId> built = ctx.t.holdings.built_to();
+    if (built) ctx.t.chunks.build_holdings(*built);
     Reply reply;
-    reply.more = (ctx.rows_used() > 0 || counted || indexed) && has_cleanup(ctx.t, op, ctx.now_ns);
+    reply.more =
+        (ctx.rows_used() > 0 || counted || built || indexed) && has_cleanup(ctx.t, op, ctx.now_ns);
     return reply;
 }
 

@@ -11,6 +11,7 @@ namespace lumeofs::metad {
 static void add_tables_of_format(Tables& t) {
     if (t.late.exist() || !t.format().has(Feature::chunk_users)) return;
     t.late.create();
+    t.chunks.build_holdings({});
     t.chunk_users.index_after({});
 }
 

@@ -119,14 +119,16 @@ void compare_holdings(Leader& leader,
                       const wire::ChunkDigestT& op,
                       const std::function<void(const wire::ConfigReplyT&)>& answer) {
     const NodeId id{op.node};
-    std::optional<wire::Holdings> expected;
+    const ChunkId after{op.after}, end{op.end};
+    wire::ConfigReplyT reply;
     const auto read = [&] {
-        expected = leader.state.holdings(id, ChunkId{op.after}, ChunkId{op.end}, op.count);
+        reply.differs = op.of_ranges ? leader.state.range_digest(id, after, end) !=
+                                           wire::RangeDigest{op.count, op.sum}
+                                     : leader.state.holdings(id, after, end, op.count) !=
+                                           wire::Holdings{op.count, op.sum};
     };
     const auto again = [=, &leader] { compare_holdings(leader, op, answer); };
     if (!leader.state.try_read(read, leader.guarded(again))) return;
-    wire::ConfigReplyT reply;
-    reply.differs = expected != wire::Holdings{op.count, op.sum};
     if (LiveNode* node = leader.nodes.find(id))
         node->holdings_reported |= op.end == UINT64_MAX && !reply.differs;
     answer(reply);

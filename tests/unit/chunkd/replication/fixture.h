@@ -142,6 +142,9 @@ public:
     uint64_t complaints = 0;                             // of primaries, about one chunk each
     std::map<uint64_t, std::vector<uint64_t>> reported;  // by node: chunks that it named
     std::vector<wire::Holdings> sums;                    // of those that it did not name
+    uint64_t term = 1;
+    uint32_t format = 0;
+    std::map<uint64_t, std::vector<wire::ChunkDigestT>> digests;  // by node
     bool differs = false;
 
 private:
@@ -178,6 +181,7 @@ private:
         }
         if (const auto* op = message->op.AsChunkDigest()) {
             sums.push_back({op->count, op->sum});
+            digests[op->node].push_back(*op);
             answer.differs = differs;
         }
         reply<wire::ConfigReply>(request, answer);
@@ -237,7 +241,8 @@ private:
                    op.done_orders.end();
         });
         answer.sent_ns = op.sent_ns;
-        answer.term = 1;
+        answer.term = term;
+        answer.format = format;
         answer.nodes_version = nodes.size();
         if (op.nodes_version != nodes.size()) add_nodes(&answer.nodes);
         answer.fence_number = fences.size();

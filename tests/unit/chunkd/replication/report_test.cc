@@ -34,6 +34,36 @@ TEST_CASE("holdings are told by ids at a start, then by one sum, and by ids wher
     CHECK(c.metad.reported[11] == std::vector<uint64_t>{1, 2, 3, 4, 5});
 }
 
+TEST_CASE("holdings go to a new leader in turn, by whole ranges, and in detail where they differ") {
+    Cluster c;
+    c.metad.format = 3;
+    std::vector<uint64_t> ids;
+    wire::RangeDigest first;
+    for (uint64_t id = wire::kIdsPerRange - wire::kCopiesPerSum; id <= wire::kIdsPerRange + 1;
+         ++id) {
+        c.metad.chunk(ids.emplace_back(id), {11, 12});
+        REQUIRE(c.write(id, 0, "data") == Errc::ok);
+        if (id <= wire::kIdsPerRange) first.add(ChunkId{id});
+    }
+    c.run_for(10 * kSecond);
+    c.metad.reported.clear();
+    ++c.metad.term;
+    c.run_for(kSecond);  // they have the slots 10 to 12
+    CHECK(c.metad.digests.empty());
+    c.run_for(5 * kSecond);
+    const std::vector<wire::ChunkDigestT> sent = c.metad.digests[11];
+    REQUIRE(sent.size() == 2);
+    CHECK((sent[0].of_ranges && sent[0].end == wire::kIdsPerRange));
+    CHECK((sent[0].count == first.count && sent[0].sum == first.sum));
+    CHECK((sent[1].after == sent[0].end && sent[1].end == UINT64_MAX && sent[1].count == 1));
+    CHECK(c.metad.reported.empty());
+
+    c.metad.differs = true;
+    ++c.metad.term;
+    c.run_for(10 * kSecond);
+    CHECK(c.metad.reported[11] == ids);
+}
+
 TEST_CASE("chunkds whose links sleep write, and see who is dead and who came back") {
     Cluster c(3, {"/data"}, kSecond);
     c.metad.chunk(1, {11, 12, 13});

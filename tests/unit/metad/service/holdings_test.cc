@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A chunkd's sum over what it holds, and metad's over what should be there.
+#include "metad/namespace/records/cluster.h"
+#include "metad/service/chunks/config_service.h"
 #include "tests/unit/metad/service/metad_box.h"
 
 namespace lumeofs::metad {
@@ -42,6 +44,42 @@ TEST_CASE("a sum differs where a copy is missing, left over, or about to come or
     REQUIRE(box.fs.command(removal).changes == 1);
     CHECK(differs(chunks, {}, all));  // its copy is still to go
     CHECK(differs({chunks[0], chunks[2]}, {}, all));
+}
+
+TEST_CASE("holdings digests are built in steps, follow changes, and are read without the chunks") {
+    Cluster fs;
+    REQUIRE(fs.command(record::Format{2}.save()).errc == 0);
+    for (int i = 0; i < 300; ++i) fs.big_file(kRoot, std::to_string(i), 100);
+    const NodeId node{12};
+    const ChunkId all{UINT64_MAX};
+    const auto held = [&] {
+        wire::RangeDigest digest;
+        for (const ChunkRow& row : fs.sm->chunks_of_node(node, {}, 1'000)) digest.add(row.id);
+        return digest;
+    };
+    CHECK(!fs.sm->range_digest(node, {}, all));
+    REQUIRE(fs.command(record::Format{3}.save()).errc == 0);
+    CHECK(!fs.sm->range_digest(node, {}, all));
+    for (const char* name : {"0", "127", "128", "299"}) fs.unlink(kRoot, name);
+    fs.big_file(kRoot, "meanwhile", 100);
+    CHECK(fs.sm->check_invariants().empty());
+    fs.clean_all();
+    const wire::RangeDigest expected = held();
+    CHECK(expected.count == 297);
+    const uint64_t read = fs.sm->rows_read();
+    CHECK((fs.sm->range_digest(node, {}, all) == expected));
+    CHECK(fs.sm->rows_read() - read == 1);
+
+    const ChunkRow row = fs.sm->chunks({}, 1).at(0);
+    CHECK((fs.sm->range_digest(node, {}, wire::end_of_range(row.id)) == expected));
+    CHECK((fs.sm->range_digest(node, wire::end_of_range(row.id), all) == wire::RangeDigest()));
+    CHECK(!fs.sm->range_digest(node, row.id, all));
+    wire::ApplyConfigChangesT removal;
+    removal.changes.push_back(std::make_unique<wire::ConfigChangeT>(change_of(row)));
+    removal.changes[0]->members = {11, 13};
+    REQUIRE(fs.command(removal).changes == 1);
+    CHECK((fs.sm->range_digest(node, {}, all) != expected));  // its copy is still to go
+    CHECK(fs.sm->check_invariants().empty());
 }
 
 TEST_CASE("the report of a copy that is out waits until its chunk's configuration is in force") {
