@@ -11,6 +11,9 @@ namespace lumeofs::metad {
 namespace {
 
 constexpr Nanos kStarvedAfter = 5 * kSecond;
+constexpr uint64_t kPlaceBytes = uint64_t{4} << 20;  // a primary has no more of a chunk in flight
+constexpr uint64_t kCopiesPerPlace = 32, kGentleCopiesPerPlace = 8;
+constexpr size_t kSmallCopiesMax = 1'024;  // in a volume: the leader checks each one every beat
 constexpr size_t kOverdraftCopies = 2;
 constexpr uint32_t kFailuresWithPriority = 3;
 constexpr size_t kFailuresRemembered = 65'536;
@@ -40,7 +43,7 @@ void Pace::note_disks(NodeId id, Nanos p99, Nanos now) {
 bool Pace::uses(NodeId id, Nanos now) const {
     const auto node = nodes_.find(id);
     return node != nodes_.end() &&
-           (node->second.filled > 0 || node->second.free_at > now - 2 * kBeat);
+           (node->second.in_flight_bytes > 0 || node->second.free_at > now - 2 * kBeat);
 }
 
 void Pace::note_repair(Nanos now, ChunkId chunk) {
@@ -59,7 +62,17 @@ bool Pace::has_place(NodeId to) const {
 bool Pace::has_place(NodeId to, size_t extra) const {
     const auto node = nodes_.find(to);
     return node == nodes_.end() ||
-           node->second.filled < std::max<size_t>(at_once_ / node->second.metads, 1) + extra;
+           node->second.in_flight_bytes <
+               (std::max<size_t>(at_once_ / node->second.metads, 1) + extra) * kPlaceBytes;
+}
+
+// The lower bound stands for the seeks and messages of a chunk of any size.
+uint64_t Pace::in_flight_bytes(const Copy& copy) {
+    if (copy.length == 0 || copies_.size() >= kSmallCopiesMax) return kPlaceBytes;
+    const bool is_strained = nodes_[copy.from].strained || nodes_[copy.to].strained;
+    const bool is_gentle = speed_ == Speed::slow || (is_strained && speed_ != Speed::fast);
+    const uint64_t least = kPlaceBytes / (is_gentle ? kGentleCopiesPerPlace : kCopiesPerPlace);
+    return std::clamp(copy.length, least, kPlaceBytes);
 }
 
 // The overdraft grows with the wait, so the volume that has waited longest goes first.
@@ -93,7 +106,8 @@ void Pace::begin(ChunkId chunk, Copy copy, Nanos now) {
     last_begun_ = ++budget_->begun;
     copy.from_debt = charge(copy.from, copy.bytes, now);
     copy.to_debt = charge(copy.to, copy.bytes, now);
-    ++nodes_[copy.to].filled;
+    copy.in_flight_bytes = in_flight_bytes(copy);
+    nodes_[copy.to].in_flight_bytes += copy.in_flight_bytes;
     copies_.emplace(chunk, copy);
     const auto [tally, fresh] = tallies_.try_emplace(copy.purpose);
     if (fresh) tally->second.began = tally->second.moved = now;
@@ -129,7 +143,7 @@ void Pace::end(std::map<ChunkId, Copy>::iterator at, double unsent_share) {
     };
     nodes_[copy.from].free_at -= unused(copy.from_debt);
     nodes_[copy.to].free_at -= unused(copy.to_debt);
-    --nodes_[copy.to].filled;
+    nodes_[copy.to].in_flight_bytes -= copy.in_flight_bytes;
     copies_.erase(at);
 }
 

@@ -6,6 +6,9 @@
 // (holes, blocks that were there) are given back at its end. A node whose disks have become twice
 // as slow for its clients as they were at rest goes at half the rate.
 //
+// A target also has a few places, which bound the bytes in flight. A large chunk takes a whole
+// place; up to 32 small ones share one.
+//
 // All volumes led by one metad share a CopyBudget. Each chunkd reports which metads are using it,
 // and these divide its rate and concurrency equally. A volume that others keep waiting may overdraw
 // the budget slightly, at their expense. PURE.
@@ -15,6 +18,7 @@
 #include <memory>
 
 #include "common/base/ids.h"
+#include "common/base/limits.h"
 #include "common/base/rate.h"
 
 namespace lumeofs::metad {
@@ -33,8 +37,8 @@ struct CopyBudget {
         Nanos free_at = 0;
         Nanos p99_at_rest = 0;
         bool strained = false;
-        size_t filled = 0;  // copies on their way to it
-        size_t metads = 1;  // that share it, including this one
+        uint64_t in_flight_bytes = 0;  // of the copies on their way to it
+        size_t metads = 1;             // that share it, including this one
     };
 
     std::map<NodeId, Node> nodes;
@@ -50,6 +54,8 @@ public:
         Purpose purpose = {};
         bool is_coded = false;  // shards are made, and no joiner is filled
         Nanos from_debt = 0, to_debt = 0;
+        uint64_t in_flight_bytes = 0;  // set by begin(), like the debts
+        uint64_t length = kChunkSize;  // of the chunk; 0 = not known
     };
     struct Tally {
         uint64_t done = 0;
@@ -92,6 +98,7 @@ private:
     using Node = CopyBudget::Node;
 
     bool has_place(NodeId to, size_t extra) const;
+    uint64_t in_flight_bytes(const Copy& copy);
     Nanos charge(NodeId node, uint64_t bytes, Nanos now);
     void end(std::map<ChunkId, Copy>::iterator copy, double unsent_share);
 

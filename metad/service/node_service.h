@@ -9,6 +9,7 @@
 #include <string>
 
 #include "metad/service/chunks/config_service.h"
+#include "metad/service/chunks/join_commits.h"
 #include "metad/service/leader/leader.h"
 #include "metad/service/old_metadata.h"
 
@@ -17,7 +18,8 @@ namespace lumeofs::metad {
 class NodeService {
 public:
     struct Events {
-        std::function<void()> beat;  // after each heartbeat: somebody may wait for what it said
+        // A fence may have come into force. Not for every heartbeat: this walks all sessions.
+        std::function<void()> fence_progress;
         std::function<void(NodeId, ChunkId, Epoch)> adopted;  // durably, by an order
         std::function<void()> joined;                         // or a joiner was given up
         std::function<void(const wire::ChunkReportT&)> reported;
@@ -68,6 +70,7 @@ private:
     ConfigService& configs_;
     OldMetadata& old_;
     Events events_;
+    JoinCommits joins_{leader_, configs_};
 };
 
 }  // namespace lumeofs::metad

@@ -408,7 +408,10 @@ bool ConfigService::is_cut_off(NodeId primary,
 }
 
 // Only about who is heard: whoever is dead fails everybody.
-void ConfigService::note_complaints(NodeId primary, const std::vector<uint64_t>& failed) {
+void ConfigService::note_complaints(NodeId primary,
+                                    const std::vector<uint64_t>& failed,
+                                    uint16_t errc) {
+    if (!is_of_connection(errc)) return;
     for (uint64_t node : failed) {
         if (node != primary.value && leader_.nodes.heard(NodeId{node})) {
             leader_.complaints.note(primary, NodeId{node}, leader_.loop.now());
@@ -465,7 +468,7 @@ void ConfigService::report_members(const wire::ReportMembersT& report,
             }
             continue;
         }
-        if (is_of_connection(failure->errc)) note_complaints(NodeId{report.node}, failure->failed);
+        note_complaints(NodeId{report.node}, failure->failed, failure->errc);
         const std::vector<NodeId> members = stale ? row->members : survivors(*row, *failure);
         if (members == row->members) {
             unchanged.push_back(*row);
@@ -527,43 +530,6 @@ void ConfigService::tell_primaries(const std::set<uint64_t>& chunks,
         if (primary == nullptr) continue;
         leader_.order(*primary, wire::OrderKind::adopt, std::make_unique<wire::ChunkGrantT>(grant));
     }
-}
-
-// Only of the very filling that made the joiner's copy whole: of this epoch, by this start of the
-// primary. From before it says so on, and until it is answered, nothing counts as written that the
-// joiner has not; an earlier filling or start says nothing of what was written since.
-void ConfigService::join_done(const wire::JoinDoneT& report,
-                              std::function<void(wire::ConfigReplyT)> done) {
-    auto reply = std::make_shared<wire::ConfigReplyT>();
-    const auto row = leader_.state.chunk(ChunkId{report.chunk});
-    if (!row) {
-        const std::vector<std::pair<ChunkId, Epoch>> held{
-            {ChunkId{report.chunk}, Epoch{report.epoch}}};
-        condemn_deleted(NodeId{report.joiner}, held);
-        condemn_deleted(NodeId{report.node}, held);
-        reply->unknown.push_back(report.chunk);
-        return done(std::move(*reply));
-    }
-    Grants answer = reply_with(std::move(reply), std::move(done));
-    const bool another =
-        row->epoch.value != report.epoch || !is_running(NodeId{report.node}, report.incarnation);
-    if ((another && !planted_bug("metad.any_filling_counts")) ||
-        row->joiner.value != report.joiner || row->members[0].value != report.node) {
-        return tell({*row}, std::move(answer));
-    }
-    if (!report.ok && is_of_connection(report.errc)) {
-        note_complaints(NodeId{report.node}, {report.joiner});
-    }
-    wire::ConfigChangeT change_to_make = change_of(*row);
-    change_to_make.joiner = 0;
-    if (report.ok) {
-        leader_.pace.finish(row->id, report.copied_bytes, leader_.loop.now());
-        change_to_make.members.push_back(report.joiner);
-        change_to_make.written_off = surplus_copies(*row, change_to_make.members.size());
-    }
-    std::vector<wire::ConfigChangeT> changes;
-    changes.push_back(std::move(change_to_make));
-    change(std::move(changes), std::move(answer));
 }
 
 bool ConfigService::is_running(NodeId id, uint64_t incarnation) const {

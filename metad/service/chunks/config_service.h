@@ -35,7 +35,6 @@ public:
     // A primary lost members.
     void report_members(const wire::ReportMembersT& report,
                         std::function<void(wire::ConfigReplyT)> done);
-    void join_done(const wire::JoinDoneT& report, std::function<void(wire::ConfigReplyT)> done);
     void cloned(const wire::ClonedT& report, std::function<void(wire::ConfigReplyT)> done);
     // A chunkd waits for the bytes of this chunk, and so does a program.
     void needed(const ChunkRow& row);
@@ -59,6 +58,11 @@ public:
     // the dead as far as min_write_replicas allows. Nothing if no member is usable or the primary
     // is.
     std::optional<wire::ConfigChangeT> promotion(const ChunkRow& row) const;
+    bool is_running(NodeId id, uint64_t incarnation) const;  // this very start of it
+    // Absent copies that are not needed for `members`, where the nodes know that they are out.
+    std::vector<uint64_t> surplus_copies(const ChunkRow& row, size_t members) const;
+    // Ignores errors other than those of a connection.
+    void note_complaints(NodeId primary, const std::vector<uint64_t>& failed, uint16_t errc);
 
     // Copies that `node` says it has, (chunk, epoch): those of deleted chunks become garbage there
     // [19]. They come about when a copy is made, or a node comes back, after the removal was done.
@@ -94,16 +98,12 @@ private:
     bool is_cut_off(NodeId primary,
                     const std::vector<NodeId>& failed,
                     const wire::MemberFailureT& failure) const;
-    void note_complaints(NodeId primary, const std::vector<uint64_t>& failed);
     void answer_report(const Report& report);
     bool promote(const ChunkRow& row, std::function<void(const Status&)> done);
-    bool is_running(NodeId id, uint64_t incarnation) const;  // this very start of it
     Grants note_going_on(std::set<uint64_t> chunks,
                          std::shared_ptr<wire::ConfigReplyT> reply,
                          Grants answer);
 
-    // Absent copies that are not needed for `members`, where the nodes know that they are out.
-    std::vector<uint64_t> surplus_copies(const ChunkRow& row, size_t members) const;
     bool members_are_sure(const ChunkRow& row) const;
     void write_off_surplus();
 

@@ -13,12 +13,18 @@ namespace {
 
 constexpr uint32_t kRowsLookedAt = 500;  // in one turn of one duty
 constexpr uint32_t kChunksPerBeat = 64;
-constexpr uint32_t kChunksPerStep = 200;  // their changes fit into one command
-constexpr Nanos kSoughtAt = 5 * kSecond;  // one node, by the primary of a lost chunk
+constexpr uint32_t kChunksPerRound = 192;
+constexpr Nanos kRoundPause = 20 * kMillisecond;  // after a long round, for clients
+constexpr uint32_t kChunksPerStep = 200;          // their changes fit into one command
+constexpr Nanos kSoughtAt = 5 * kSecond;          // one node, by the primary of a lost chunk
 constexpr Nanos kSoughtAgain = 60 * kSecond;
 
 bool holds(const std::vector<NodeId>& nodes, NodeId node) {
     return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
+}
+
+Pace::Copy repair_copy(const ChunkRow& row, NodeId target) {
+    return {.from = row.members[0], .to = target, .bytes = row.length, .length = row.length};
 }
 
 }  // namespace
@@ -32,8 +38,11 @@ void Housekeeper::tick() {
     repair(true);
 }
 
+// Joins are answered in batches, and one round follows them all.
 void Housekeeper::joined() {
-    if (!recovery_.is_running()) repair(false);
+    if (recovery_.is_running()) return;
+    round_due_ = true;
+    if (!pause_.running()) pause_.start(0, [this] { start_due_round(); });
 }
 
 void Housekeeper::clean_up() {
@@ -152,10 +161,10 @@ std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
     if (leader_.nodes.is_lost(row)) return std::nullopt;  // see seek_holders()
     if (row.joiner) {
         if (leader_.nodes.usable(row.joiner)) {
-            if (!leader_.pace.under_way().contains(row.id)) {  // an earlier leader has begun it
-                leader_.pace.begin(
-                    row.id, {row.members[0], row.joiner, row.length}, leader_.loop.now());
-            }
+            // carry_out() has ordered it. Repeating that in every round would flood the primary.
+            if (!round_.is_beat && !configs_.awaited().contains(row.id)) return std::nullopt;
+            if (!leader_.pace.under_way().contains(row.id))  // an earlier leader has begun it
+                leader_.pace.begin(row.id, repair_copy(row, row.joiner), leader_.loop.now());
             leader_.order_fill(row);
             return std::nullopt;
         }
@@ -198,12 +207,16 @@ std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
         return leader_.nodes.usable(node);
     });
     const bool urgent = static_cast<size_t>(online) < std::max<size_t>(least, 2);
-    const Pace::Copy copy{row.members[0], target, urgent ? 0 : row.length};
+    Pace::Copy copy = repair_copy(row, target);
+    if (urgent) copy.bytes = 0;
     const Nanos now = leader_.loop.now();
     leader_.pace.note_repair(now, row.id);
-    if (urgent ? !leader_.pace.has_place(target) : !leader_.pace.allows(copy, now))
+    if (urgent ? !leader_.pace.has_place(target) : !leader_.pace.allows(copy, now)) {
+        ++round_.refused;
         return std::nullopt;
+    }
     leader_.pace.begin(row.id, copy, now);
+    ++round_.begun;
     wire::ConfigChangeT change = change_of(row);
     change.joiner = target.value;
     change.raise_epoch = false;
@@ -212,6 +225,7 @@ std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
 
 void Housekeeper::repair_page(const std::vector<ChunkRow>& rows,
                               std::vector<wire::ConfigChangeT>* changes) {
+    round_.rows += rows.size();
     for (const ChunkRow& row : rows) {
         if (auto change = next_step(row)) changes->push_back(std::move(*change));
     }
@@ -262,19 +276,33 @@ void Housekeeper::replace_offline(std::vector<wire::ConfigChangeT>* changes) {
     if (planted_bug("metad.only_first_dead")) offline.resize(1);
     const auto candidates = leader_.candidates();
     const auto share = std::max(1u, kRowsLookedAt / static_cast<uint32_t>(offline.size()));
-    const size_t most = std::max<size_t>(1, kChunksPerBeat / offline.size());
+    // A member that is removed long before it can be replaced must catch up if its node returns.
+    const bool has_room =
+        !round_.is_held_back() && std::ranges::count_if(candidates, &Candidate::usable) >=
+                                      leader_.state.cluster().default_replicas;
+    const size_t most =
+        std::max<size_t>(1, (has_room ? kChunksPerRound : kChunksPerBeat) / offline.size());
     const Task loaded = leader_.guarded([this] { repair(false); });
     for (NodeId id : offline) {
-        ChunkScan& scan = offline_scans_[id];
-        const auto page = scan.of_node(leader_.state, id, share, loaded);
+        OfflineScan& of = offline_scans_[id];
+        if (of.is_replaced && !round_.is_beat) continue;
+        const auto page = of.scan.of_node(leader_.state, id, share, loaded);
+        if (page.is_loading) continue;
         const size_t before = changes->size();
-        scan.advance_or_restart(page);
+        round_.rows += page.rows.size();
+        of.scan.advance_or_restart(page);
         for (const ChunkRow& row : page.rows) {
+            of.found_member |= holds(row.members, id);
             if (auto change = without(id, row, candidates)) changes->push_back(std::move(*change));
             if (changes->size() - before < most) continue;
-            scan.advance_to(row.id);
+            of.scan.advance_to(row.id);
             break;
         }
+        if (!of.scan.is_mid_pass()) {
+            of.is_first_pass = false;
+            of.is_replaced = !std::exchange(of.found_member, false);
+        }
+        round_.has_more |= has_room && (of.is_first_pass || changes->size() > before);
     }
 }
 
@@ -345,31 +373,46 @@ void Housekeeper::take_out_step(NodeId id) {
     LFS_LOG(info, "chunkd {} is taken out of its chunks", id.value);
 }
 
-// Members of dead nodes have their share of each beat: there may always be something else to do.
-void Housekeeper::repair(bool beat) {
-    repair_due_ |= repair_running_ && beat;
-    if (repair_running_) return;
-    forget_ended_copies();
-    std::vector<wire::ConfigChangeT> changes;
-    seek_holders(&changes);
-    repair_awaited(&changes);
+void Housekeeper::repair_short(std::vector<wire::ConfigChangeT>* changes) {
     // A policy may want more than the cluster does by default.
     const uint32_t wanted = leader_.state.totals().under_replicated > 0 ? kMaxReplicas : 0;
     const Task loaded = leader_.guarded([this] { repair(false); });
-    for (uint32_t members = 1; members < wanted && changes.size() < kChunksPerBeat; ++members) {
+    for (uint32_t members = 1; members < wanted && changes->size() < kChunksPerBeat; ++members) {
         const auto first =
             first_pages_[members].under_replicated(leader_.state, members, kChunksPerBeat, loaded);
         if (first.is_loading) break;  // chunks with more replicas must not take their place
-        repair_page(first.rows, &changes);
+        repair_page(first.rows, changes);
         if (first.ends_pass) continue;
         // Those may all have to wait for something; the others get their turn.
         ChunkScan& scan = repair_scans_[members];
         if (!scan.has_passed(first.last_id)) scan.advance(first);
-        const auto more = scan.under_replicated(leader_.state, members, kChunksPerBeat);
-        repair_page(more.rows, &changes);
+        const uint32_t limit = round_.is_held_back() ? kChunksPerBeat : kChunksPerRound;
+        const auto more = scan.under_replicated(leader_.state, members, limit);
+        repair_page(more.rows, changes);
         scan.advance_or_restart(more);
     }
-    if (beat || changes.empty()) replace_offline(&changes);
+    round_.has_more |= changes->size() >= kChunksPerBeat;
+}
+
+void Housekeeper::start_due_round() {
+    if (round_due_) repair(false);
+}
+
+// Members of dead nodes have their share of each beat: there may always be something else to do.
+void Housekeeper::repair(bool beat) {
+    beat_due_ |= beat;
+    round_due_ = repair_running_ || (pause_.running() && !beat_due_);
+    if (round_due_) return;
+    round_ = {.is_beat = std::exchange(beat_due_, false)};
+    if (round_.is_beat) forget_ended_copies();
+    std::vector<wire::ConfigChangeT> changes;
+    seek_holders(&changes);
+    repair_awaited(&changes);
+    repair_short(&changes);
+    if (round_.is_beat || changes.empty() || !round_.is_held_back()) replace_offline(&changes);
+    round_due_ = round_.has_more && !round_.is_held_back();
+    if (round_due_ || round_.rows >= kChunksPerBeat)
+        pause_.start(kRoundPause, [this] { start_due_round(); });
     Changes all{std::move(changes), {}};
     mover_.finish_moves(&all);
     mover_.begin_moves(&all);
@@ -386,21 +429,27 @@ void Housekeeper::move() {
 }
 
 void Housekeeper::forget_ended_copies() {
-    std::vector<ChunkId> ended;
-    for (const auto& [chunk, copy] : leader_.pace.under_way()) {
-        if (copy.is_coded) continue;
-        const auto row = leader_.state.chunk(chunk);
-        if (!row || row->joiner != copy.to) ended.push_back(chunk);
-    }
-    for (ChunkId chunk : ended) leader_.pace.give_up(chunk);
+    const auto& copies = leader_.pace.under_way();
+    for (auto next = copies.begin(); next != copies.end();) forget_if_ended((next++)->first);
+}
+
+void Housekeeper::forget_if_ended(ChunkId chunk) {
+    const auto copy = leader_.pace.under_way().find(chunk);
+    if (copy == leader_.pace.under_way().end() || copy->second.is_coded) return;
+    const auto row = leader_.state.chunk(chunk);
+    if (!row || row->joiner != copy->second.to) leader_.pace.give_up(chunk);
 }
 
 void Housekeeper::carry_out(Changes changes) {
     if (changes.list.empty()) return;
     repair_running_ = true;
-    auto changed = [this, told = std::move(changes.to_tell)](
+    std::vector<ChunkId> chunks;
+    chunks.reserve(changes.list.size());
+    for (const wire::ConfigChangeT& change : changes.list) chunks.emplace_back(change.chunk);
+    auto changed = [this, chunks = std::move(chunks), told = std::move(changes.to_tell)](
                        const Result<std::vector<wire::ChunkGrantT>>& grants) {
         repair_running_ = false;
+        for (const ChunkId chunk : chunks) forget_if_ended(chunk);
         if (!grants) return;
         configs_.tell_primaries(told, *grants);
         for (const auto& grant : *grants) {
@@ -410,7 +459,7 @@ void Housekeeper::carry_out(Changes changes) {
                 leader_.order_fill(*row);
             }
         }
-        if (std::exchange(repair_due_, false)) repair(true);
+        start_due_round();
     };
     configs_.change(std::move(changes.list), std::move(changed));
 }

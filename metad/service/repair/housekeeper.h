@@ -6,6 +6,9 @@
 // with heartbeats (node_service). The rate that repair leaves goes to the moves that
 // administrators have asked for (mover.h).
 //
+// Repair works in rounds of one command each. A round starts at every beat, when copies have ended,
+// and after a round that has left both work and room for it.
+//
 // A node whose disk is gone (`lumeofs node readmit`) is first taken out of every configuration that
 // has another member, then the next data directory that registers is its: until then nobody may
 // believe that it has what it had. Its chunks are filled again as those of any node that comes
@@ -34,6 +37,7 @@ public:
     const Mover& mover() const { return mover_; }
     ChunkWeights& weights() { return mover_.weights(); }
     ShardKeeper& shards() { return mover_.shards(); }
+    ClassMover& classes() { return mover_.classes(); }
 
 private:
     struct Search {   // for a node that has all of a chunk
@@ -41,9 +45,24 @@ private:
         Nanos since = 0;
         std::map<NodeId, Nanos> asked;
     };
+    struct OfflineScan {
+        ChunkScan scan;
+        bool is_first_pass = true;
+        bool found_member = false;  // in this pass
+        bool is_replaced = false;   // the last pass found none, so only beats continue the scan
+    };
+    struct Round {
+        bool is_beat = false;
+        size_t begun = 0, refused = 0;  // copies, by the pace
+        bool has_more = false;          // the next round need not wait for a copy to end
+        size_t rows = 0;                // that the scans have read
+        bool is_held_back() const { return refused > begun; }
+    };
     void clean_up();
     void follow_directives();
     void repair(bool beat);
+    void start_due_round();
+    void repair_short(std::vector<wire::ConfigChangeT>* changes);
     void take_out();
     void take_out_step(NodeId id);
     void repair_page(const std::vector<ChunkRow>& rows, std::vector<wire::ConfigChangeT>* changes);
@@ -57,6 +76,7 @@ private:
                                                const ChunkRow& row,
                                                const std::vector<Candidate>& candidates);
     void forget_ended_copies();
+    void forget_if_ended(ChunkId chunk);
     void carry_out(Changes changes);
     void drop_garbage(NodeId id);
 
@@ -68,12 +88,14 @@ private:
     TrashKeeper trash_{leader_};
     CutAnnouncer cuts_{leader_, configs_};
     bool repair_running_ = false;
-    bool repair_due_ = false;             // a beat came meanwhile
+    bool beat_due_ = false, round_due_ = false;
+    Round round_;
+    Timer pause_{leader_.loop};           // before the next round
     std::map<ChunkId, Search> searches_;  // of lost ones
     ChunkId lost_cursor_;
     std::map<uint32_t, ChunkScan> repair_scans_;  // by the number of members
     std::map<uint32_t, ChunkScan> first_pages_;   // likewise, but they never advance
-    std::map<NodeId, ChunkScan> offline_scans_;
+    std::map<NodeId, OfflineScan> offline_scans_;
     std::map<NodeId, ChunkScan> taking_out_;  // a step is under way
 };
 

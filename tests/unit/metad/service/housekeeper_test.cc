@@ -3,6 +3,7 @@
 // chunks that have to wait do not hold up the others.
 #include "metad/service/repair/housekeeper.h"
 
+#include "metad/service/chunks/join_commits.h"
 #include "metad/service/sessions/session_service.h"
 #include "tests/unit/metad/service/leader_fixture.h"
 
@@ -12,7 +13,7 @@ namespace {
 struct KeptHouse : LeaderFixture {
     // A chunk whose members are these.
     ChunkId chunk(const std::vector<uint64_t>& members) {
-        const uint64_t ino = fs.big_file(kRoot, "f" + std::to_string(++files), 100);
+        const uint64_t ino = fs.big_file(kRoot, "f" + std::to_string(++files), file_size);
         const ChunkRow row = *fs.sm->chunk_at(InodeId{ino}, 0);
         wire::ApplyConfigChangesT op;
         op.changes.push_back(std::make_unique<wire::ConfigChangeT>(change_of(row)));
@@ -52,7 +53,8 @@ struct KeptHouse : LeaderFixture {
         housekeeper.joined();
         run();
     }
-    void finish_one() {
+    void finish_one() { finish(1); }
+    void finish(size_t count) {
         for (const ChunkRow& row : fs.sm->chunks(ChunkId{}, 10'000)) {
             if (!row.joiner) continue;
             wire::JoinDoneT done;
@@ -62,21 +64,24 @@ struct KeptHouse : LeaderFixture {
             done.joiner = row.joiner.value;
             done.incarnation = leader->nodes.at(row.members[0]).incarnation.value;
             done.ok = true;
-            configs.join_done(done, [](const wire::ConfigReplyT&) {});
-            run();
-            return;
+            joins.report(done, [](const wire::ConfigReplyT&) {});
+            if (--count == 0) break;
         }
+        run();
     }
     ConfigService configs{*leader};
+    JoinCommits joins{*leader, configs};
     SessionService sessions{*leader, configs};
     Housekeeper housekeeper{*leader, configs, sessions.recovery()};
     int files = 0;
+    uint64_t file_size = 100;
 };
 
 }  // namespace
 
 TEST_CASE("a node is filled with a few chunks at a time, and with the next when one is done") {
     KeptHouse t;
+    t.file_size = kChunkSize;
     for (int i = 0; i < 40; ++i) t.chunk({11, 12});
     t.joined();
     const size_t most = t.leader->settings.joins_per_node;
@@ -88,6 +93,40 @@ TEST_CASE("a node is filled with a few chunks at a time, and with the next when 
     CHECK(t.joiners() == most - 1);
     t.joined();
     CHECK(t.joiners() == most);
+}
+
+TEST_CASE("the copies to a node are bounded by their bytes") {
+    using Case = std::pair<uint64_t, size_t>;
+    for (const Case& one : {Case{8'192, 256}, Case{1 << 20, 32}}) {
+        KeptHouse t;
+        t.file_size = one.first;
+        for (size_t i = 0; i < one.second + 10; ++i) t.chunk({11, 12});
+        t.joined();
+        t.loop.run_for(kSecond / 2);
+        CHECK(t.joiners() == one.second);
+    }
+}
+
+TEST_CASE("the small chunks of a dead node are repaired in batches, within one beat") {
+    KeptHouse t;
+    t.register_node(14);
+    t.revive(14);
+    for (int i = 0; i < 600; ++i) t.chunk({11, 12, 13});
+    t.loop.run_for(2 * t.leader->settings.node_timeout);
+    t.lose(13);
+    t.housekeeper.tick();
+    for (int i = 0; i < 8; ++i) {
+        t.loop.run_for(100 * kMillisecond);
+        t.finish(SIZE_MAX);
+        t.joined();
+    }
+    CHECK(t.fs.sm->chunks_of_node(NodeId{14}, {}, 1'000).size() == 600);
+    CHECK(t.fs.sm->totals().under_replicated == 0);
+    CHECK(t.leader->pace.under_way().empty());
+    CHECK(t.consensus.proposed <= 30);
+    const uint64_t read = t.fs.sm->rows_read();
+    t.loop.run_for(10 * kSecond);
+    CHECK(t.fs.sm->rows_read() - read < 2'000);  // the rounds end
 }
 
 TEST_CASE("every chunkd that dies for good is replaced, not only the first") {
