@@ -46,6 +46,15 @@ Result<Attr> RemoteFs::make_node(const std::string& path,
     return in.call<Result<Attr>>(&Vfs::mknod, above.ino, name, mode, device);
 }
 
+Status RemoteFs::remove_directory(const std::string& path) {
+    std::string parent, name;
+    split(path, &parent, &name);
+    LFS_ASSIGN(const Attr above, find(parent));
+    // Vfs relies on the kernel's lookup to report a missing snapshot.
+    LFS_TRY(inside_->call<Result<Attr>>(&Vfs::lookup, above.ino, name));
+    return inside_->call<Status>(&Vfs::rmdir, above.ino, name);
+}
+
 Status RemoteFs::link(InodeId file, const std::string& path) {
     std::string parent, name;
     split(path, &parent, &name);

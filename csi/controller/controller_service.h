@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+// The CSI controller service: checks requests and builds replies. Thread-safe.
+#pragma once
+
+#include "csi/controller/cluster.h"
+#include "csi/rpc/requests.h"
+
+namespace lumeofs::csi {
+
+class ControllerService {
+public:
+    explicit ControllerService(Cluster& cluster) : cluster_(cluster) {}
+    void add_to(Server& server);
+
+private:
+    Result<v1::CreateVolumeResponse> create(const v1::CreateVolumeRequest&, const Call&);
+    Result<v1::DeleteVolumeResponse> remove(const v1::DeleteVolumeRequest&, const Call&);
+    Result<v1::ControllerPublishVolumeResponse> publish(const v1::ControllerPublishVolumeRequest&,
+                                                        const Call&);
+    Result<v1::ControllerUnpublishVolumeResponse> unpublish(
+        const v1::ControllerUnpublishVolumeRequest&, const Call&);
+    Result<v1::ValidateVolumeCapabilitiesResponse> validate(
+        const v1::ValidateVolumeCapabilitiesRequest&, const Call&);
+    Result<v1::ControllerExpandVolumeResponse> expand(const v1::ControllerExpandVolumeRequest&,
+                                                      const Call&);
+    Result<v1::ControllerGetVolumeResponse> get(const v1::ControllerGetVolumeRequest&, const Call&);
+    Result<v1::ListVolumesResponse> list(const v1::ListVolumesRequest&, const Call&);
+    Result<v1::GetCapacityResponse> capacity(const v1::GetCapacityRequest&, const Call&);
+    Result<v1::CreateSnapshotResponse> add_snapshot(const v1::CreateSnapshotRequest&, const Call&);
+    Result<v1::DeleteSnapshotResponse> remove_snapshot(const v1::DeleteSnapshotRequest&,
+                                                       const Call&);
+    Result<v1::ListSnapshotsResponse> list_snapshots(const v1::ListSnapshotsRequest&, const Call&);
+    Result<v1::ControllerGetCapabilitiesResponse> capabilities(
+        const v1::ControllerGetCapabilitiesRequest&, const Call&);
+
+    Cluster& cluster_;
+};
+
+}  // namespace lumeofs::csi

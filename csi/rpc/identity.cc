@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "csi/rpc/identity.h"
+
+#include <algorithm>
+
+#include "common/base/text.h"
+#include "csi/rpc/requests.h"
+
+namespace lumeofs::csi {
+
+Status add_identity(Server& server, const std::string& driver_name) {
+    const auto is_alnum = [](char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0; };
+    const auto is_plain = [&](char c) { return is_alnum(c) || c == '.' || c == '-'; };
+    if (driver_name.empty() || driver_name.size() > 63 || !is_alnum(driver_name.front()) ||
+        !is_alnum(driver_name.back()) || !std::ranges::all_of(driver_name, is_plain)) {
+        return Status(Errc::config,
+                      "--driver-name must be a domain name of up to 63 characters, not '" +
+                          excerpt(driver_name) + "'");
+    }
+    const auto add = [&server](const std::string& method, const google::protobuf::Message& reply) {
+        server.add_raw("/csi.v1.Identity/" + method,
+                       [bytes = reply.SerializeAsString()](const auto&...) { return bytes; });
+    };
+
+    v1::GetPluginInfoResponse info;
+    info.set_name(driver_name);
+    info.set_vendor_version(LUMEO_VERSION);
+    add("GetPluginInfo", info);
+
+    v1::GetPluginCapabilitiesResponse offered;
+    offered.add_capabilities()->mutable_service()->set_type(
+        v1::PluginCapability::Service::CONTROLLER_SERVICE);
+    offered.add_capabilities()->mutable_volume_expansion()->set_type(
+        v1::PluginCapability::VolumeExpansion::ONLINE);
+    add("GetPluginCapabilities", offered);
+
+    // A failed probe restarts the plugin, which would not end an outage of the cluster.
+    v1::ProbeResponse probe;
+    probe.mutable_ready()->set_value(true);
+    add("Probe", probe);
+    return {};
+}
+
+}  // namespace lumeofs::csi
