@@ -67,6 +67,7 @@ ApiAnswer MountChannel::ask(ApiRequest request) const {
         request.arguments.set(key, path == root_ ? "/" : path.substr(prefix.size() - 1));
     }
     const std::string text = Json{{"route", request.method + " " + request.path},
+                                  {"descriptor", fd_},
                                   {"arguments", request.arguments.set("root", root_)}}
                                  .compact();
     const Nanos end = time_now() + kMountChannelPatience;

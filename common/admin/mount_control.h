@@ -2,8 +2,9 @@
 // The control channel from `lumeofs` to a mount on its host: an ioctl on an open directory. The
 // kernel names the caller, and no overlay or NFS server forwards it under other credentials.
 //
-// A request is a JSON object with `route` and `arguments`; its reply has `status` and `body`. An
-// empty request fetches the next piece of a long reply. The two sides may be of different releases.
+// A request is a JSON object with `route`, `arguments` and the number of its `descriptor`; its
+// reply has `status` and `body`. An empty request fetches the next piece of a long reply.
+// The two sides may be of different releases.
 #pragma once
 
 #include <sys/ioctl.h>

@@ -5,12 +5,19 @@
 
 #include "client/mount.h"
 #include "common/admin/mount_control.h"
+#include "fuse/callers/mapped_user.h"
+#include "fuse/serving/session.h"
 
 namespace lumeofs::fusefs {
 namespace {
 
 constexpr size_t kConversationsPerUser = 16, kConversationsMax = 128;
 constexpr uint64_t kItemsPerUserPage = 100;
+
+// These are about processes, not files, so no ID mapping applies.
+bool is_about_host(std::string_view route) {
+    return route == "GET /activity" || route == "GET /operations" || route == "GET /mount";
+}
 
 }  // namespace
 
@@ -58,14 +65,25 @@ void ControlChannel::receive(const RequestPtr& request,
     const Json body = Json::parse({given.text, given.size});
     const auto asked = std::make_shared<ControlRequest>(
         ControlRequest{{}, directory, handle, body["route"].text(), body["arguments"]});
-    const Task identified = [this, asked, caller = request->caller(), uid] {
+    const auto mapping = std::make_shared<Status>();
+    const Task identified = [this, asked, mapping, caller = request->caller(), uid] {
+        if (!mapping->is_ok()) return answer(asked->handle, api_error(*mapping));
         if (caller.has_exact_ids) asked->user.uid = uid, asked->user.gid = caller.gid;
         if (caller.is_squashed) asked->user.groups.clear();
         run(*asked);
     };
     if (asked->route == "GET /operations" && request->caller().has_exact_ids) return identified();
-    talk.lookup =
-        threads_.start([asked, thread] { asked->user = process_facts(thread); }, identified);
+    const bool may_be_mapped = !request->caller().has_exact_ids && !is_about_host(asked->route);
+    const CallerDirectory opened{thread,
+                                 body["descriptor"].number(),
+                                 request->session().device(),
+                                 vfs_.shown_number(directory).value};
+    const Task identify = [=] {
+        asked->user = process_facts(thread);
+        if (may_be_mapped && asked->user.pid != 0)
+            *mapping = map_through_mount(opened, &asked->user);
+    };
+    talk.lookup = threads_.start(identify, identified);
 }
 
 void ControlChannel::run(ControlRequest request) {

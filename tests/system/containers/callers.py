@@ -14,7 +14,8 @@ from lab import sh, until
 from mounts import Mount, fails_with, has_kernel, mount_in_pod, synced
 
 LIBC = ctypes.CDLL(None, use_errno=True)
-SYS_OPEN_TREE, SYS_MOUNT_SETATTR = 428, 442
+SYS_OPEN_TREE, SYS_MOVE_MOUNT, SYS_MOUNT_SETATTR = 428, 429, 442
+MOVE_MOUNT_F_EMPTY_PATH = 4
 AT_FDCWD, AT_EMPTY_PATH, OPEN_TREE_CLONE, MOUNT_ATTR_IDMAP = -100, 0x1000, 1, 0x100000
 
 
@@ -94,6 +95,17 @@ def shifted_namespace():
     return namespace
 
 
+def mapped_trash():
+    sh("cp $(command -v lumeofs) tool")  # the build directory may be private
+    as_user(100_005, "echo text >shifted/own/file; sync shifted/own/file; rm shifted/own/file")
+    as_user(5, "./tool trash list --mine mapped/ids", sees="own/file")
+    as_user(5, "./tool trash list --mine shifted", sees="id-mapped mount", status=1)
+    if has_kernel(6, 15):
+        assert "own/file" not in as_user(100_006, "./tool trash list --mine shifted")
+        sh("""unshare --mount setpriv --reuid 100005 --regid 100005 --clear-groups \
+              ./tool trash restore --mine shifted/own/file; cat shifted/own/file""", "^text$")
+
+
 def idmap(*_):
     if not has_kernel(6, 12):
         return "not on this kernel"
@@ -107,7 +119,12 @@ def idmap(*_):
     subprocess.run(["touch", "own/file"], check=True, user=100_005, group=100_005,
                    preexec_fn=lambda: os.fchdir(tree))
     assert os.stat("mnt/ids/own/file").st_uid == 5
+    os.mkdir("shifted")
+    assert LIBC.syscall(SYS_MOVE_MOUNT, tree, b"", AT_FDCWD, b"shifted",
+                        MOVE_MOUNT_F_EMPTY_PATH) == 0
     os.close(tree)
+    mapped_trash()
+    sh("umount shifted")
     # The kernel names no user for these requests.
     set_id_bits("mapped/ids")
     sh("mkdir mapped/ids/own/.snap/kept")
