@@ -15,6 +15,7 @@ int local(Call& call) {
     options.name = call["name"].text();
     options.embedded = call["embedded"].flag();
     options.secure = call["secure"].flag();
+    options.s3 = call["s3"].flag();
     options.purge = call["purge"].flag();
     options.json = call.as_json();
     if (!call["metads"].is_null()) options.metads = call["metads"].number();
@@ -77,7 +78,11 @@ constexpr Command kCommands[] = {
 
     {"disk", "Add, drain, replace or remove the disks of a chunk server", "", list_disks},
     {"disk list", "List disks and the moves between them", "[NODE] --wait", list_disks},
-    {"disk add", "Add a disk and move data to it", "NODE DISK --anyway --wait", add_disk},
+    {"disk add",
+     "Add a disk and move data to it",
+     "NODE DISK --class=CLASS --anyway --wait",
+     add_disk},
+    {"disk class", "Set the storage class of a disk", "NODE DISK CLASS", set_disk_class},
     {"disk drain", "Move a disk's data to the other disks", "NODE DISK --wait --stop", drain_disk},
     {"disk remove", "Drain a disk and release it", "NODE DISK --lost --anyway --wait", remove_disk},
     {"disk replace",
@@ -409,9 +414,10 @@ constexpr Command kCommands[] = {
      join_cluster},
     {"token", "Manage access tokens, or print this host's token", "", print_token},
     {"token create",
-     "Create and print a token; it is shown only once",
+     "Create and print a token",
      "--name=NAME --role=ROLE --export=REMOTE --ro --root --as=UID:GID --uids=RANGE --net=LIST "
-     "--expires=TIME --max-ops=N --uses=N --volume=VOLUME --mirror",
+     "--expires=TIME --max-ops=N --uses=N --volume=VOLUME --mirror --manage --no-manage --s3 "
+     "--gateway --reuse",
      create_token},
     {"token list", "List all tokens", "", list_tokens},
     {"token extend", "Postpone the expiry of a token", "WHICH --expires=TIME", extend_token},
@@ -419,6 +425,10 @@ constexpr Command kCommands[] = {
      "Print a new token with the same rights, to which running mounts can change",
      "WHICH --expires=TIME",
      replace_token},
+    {"token reissue",
+     "Print a client's token or S3 credentials again, in the current key generation",
+     "WHICH",
+     reissue_token},
     {"token revoke", "Revoke a token and end its sessions", "WHICH", revoke_token},
     {"export", "Restrict clients by address", "", list_exports},
     {"export list", "List the export rules in force", "", list_exports},
@@ -461,7 +471,7 @@ constexpr Command kCommands[] = {
     {"dev", "Run a local test cluster on loopback"},
     {"dev up",
      "Start and mount the local cluster",
-     "--metads=N --chunkds=N --base-port=PORT --mount=DIR --embedded --secure",
+     "--metads=N --chunkds=N --base-port=PORT --mount=DIR --embedded --secure --s3",
      local<dev_up>},
     {"dev down", "Unmount and stop the local cluster", "--purge", local<dev_down>},
     {"dev status", "Show the processes of the local cluster", "--json", local<dev_status>},

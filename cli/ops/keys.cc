@@ -51,6 +51,21 @@ ApiAnswer ask_about_token(Call& call, std::string_view route) {
     return call.ask(asked);
 }
 
+// The contents of a key file, or of an environment file for S3 clients.
+std::string secret_text(const Json& key) {
+    if (key["access_key_id"].is_null()) return key["token"].text() + "\n";
+    return format("AWS_ACCESS_KEY_ID={}\nAWS_SECRET_ACCESS_KEY={}\n",
+                  key["access_key_id"].text(),
+                  key["secret_access_key"].text());
+}
+
+// "": it is installed with `lumeofs join`.
+std::string_view storage_advice(const Json& key) {
+    const std::string role = key["role"].text();
+    if (role == "s3") return "Give these credentials to its S3 clients";
+    return role == "manager" || role == "gateway" ? "Store it in a file with mode 0600" : "";
+}
+
 }  // namespace
 
 // The second question tells the cluster that the file is written.
@@ -87,19 +102,34 @@ int create_token(Call& call) {
          call.admin().ask_leader({"GET", "/raft/leader"}, 0).error_code() == "no_leader";)
         look_again_later(kSecond / 5);
     const std::string volume = call["volume"].is_null() ? "" : " " + call["volume"].text();
-    const auto show = [&](const Json& key) {
+    const ApiAnswer answer =
+        ask_about_token(call,
+                        "POST /tokens name role export ro root as uids net expires max_ops uses "
+                        "volume mirror manage no_manage s3 gateway reuse");
+    return call.tell(answer, [&](const Json& key) {
+        std::string next(storage_advice(key));
+        if (key["role"].text() == "mirror")
+            next = "At the other site: lumeofs mirror create TOKEN" + volume;
         fmt::print(stderr,
-                   "key {} (\"{}\") created. {}\n",
+                   "key {} (\"{}\") {}. {}\n",
                    key["id"].text(),
                    key["name"].text(),
-                   key["role"].text() == "mirror"
-                       ? "At the other site: lumeofs mirror create TOKEN" + volume
-                       : "On its host: lumeofs join TOKEN");
-        return key["token"].text() + "\n";
-    };
-    const std::string_view route =
-        "POST /tokens name role export ro root as uids net expires max_ops uses volume mirror";
-    return call.tell(ask_about_token(call, route), show);
+                   answer.status == 200 ? "exists" : "created",
+                   next.empty() ? "On its host: lumeofs join TOKEN" : next);
+        return secret_text(key);
+    });
+}
+
+// The second request tells the cluster that the output is written.
+int reissue_token(Call& call) {
+    const ApiAnswer answer = ask_about_token(call, "POST /tokens/*/reissue");
+    if (const int failed = call.tell(answer, secret_text)) return failed;
+    if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0)
+        return call.complain(api_error(500, "failed", "the token could not be written"));
+    ApiRequest confirm = call.request("POST /tokens/*/reissue");
+    confirm.arguments.set("stored", answer.json["token_generation"]);
+    const ApiAnswer noted = call.ask(confirm);
+    return noted.is_ok() ? 0 : call.complain(noted);
 }
 
 int extend_token(Call& call) {
@@ -114,14 +144,16 @@ int extend_token(Call& call) {
 
 int replace_token(Call& call) {
     return call.tell(ask_about_token(call, "POST /tokens/*/replace expires"), [](const Json& key) {
-        fmt::print(stderr,
-                   "key {} (\"{}\") created. On its hosts: lumeofs join TOKEN{}\nThen revoke the "
-                   "old key: lumeofs token revoke {}\n",
-                   key["id"].text(),
-                   key["name"].text(),
-                   key["role"].text() == "client" ? " && lumeofs upgrade mount" : "",
-                   key["replaces"].text());
-        return key["token"].text() + "\n";
+        fmt::print(
+            stderr,
+            "key {} (\"{}\") created. {}{}\nThen revoke the "
+            "old key: lumeofs token revoke {}\n",
+            key["id"].text(),
+            key["name"].text(),
+            storage_advice(key).empty() ? "On its hosts: lumeofs join TOKEN" : storage_advice(key),
+            key["role"].text() == "client" ? " && lumeofs upgrade mount" : "",
+            key["replaces"].text());
+        return secret_text(key);
     });
 }
 
@@ -129,7 +161,7 @@ int list_tokens(Call& call) {
     return call.tell("GET /tokens",
                      as_table("ID=id NAME=name ROLE=role STATE=state EXPORT=export ACCESS=access "
                               "IDS=ids NETWORKS=networks OPS/S=max_ops USES=uses_left "
-                              "GENERATION=generation EXPIRES=expires_at"));
+                              "GENERATION=generation EXPIRES=expires_at ISSUER=issuer"));
 }
 
 int revoke_token(Call& call) {

@@ -25,7 +25,7 @@ Run collect_support_bundle;
 // nodes.cc: the life of a node
 Run list_nodes, show_node, can_stop, set_maintenance, decommission, remove_node, readmit_node;
 // disks.cc: the disks of a chunkd
-Run list_disks, add_disk, replace_disk, remove_disk, drain_disk, balance_disks;
+Run list_disks, add_disk, replace_disk, remove_disk, drain_disk, balance_disks, set_disk_class;
 // group.cc: the metads
 Run show_raft, show_members, add_member, promote_member, remove_member, transfer_leadership,
     compact_log, readmit_member, recover_group, adopt_metadata;
@@ -60,6 +60,7 @@ Run list_mirrors, show_mirror, create_mirror, switch_mirror, promote_mirror, lis
     list_conflicts, rejoin_mirror, delete_mirror;
 // keys.cc: who may come in
 ApiAnswer renew_key_file(Call& call);
+Run reissue_token;
 Run extend_token, replace_token, print_token, create_token, list_tokens, revoke_token, show_keys,
     rotate_key, renew_key, retire_keys, show_audit;
 // certificate.cc: HTTPS

@@ -40,6 +40,16 @@ RemoteFs::~RemoteFs() {
     in.loop.stop();
 }
 
+void RemoteFs::act_as(uint32_t uid, uint32_t gid) {
+    inside_->caller.uid = uid;
+    inside_->caller.gid = gid;
+    inside_->caller.groups.clear();
+}
+
+void RemoteFs::renew_key_in_memory() {
+    if (inside_->keys) inside_->keys->save = [](const auth::Tokens&) { return ok_status(); };
+}
+
 Status RemoteFs::connect(ClientOptions options) {
     // The client waits for ever; a person wants to know.
     Inside& in = *inside_;

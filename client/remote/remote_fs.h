@@ -27,6 +27,10 @@ public:
     // Errc::acces: the key is refused. Errc::unavailable, with each host's reason, if no leader can
     // be asked now.
     Status connect(ClientOptions options);
+    void act_as(uint32_t uid, uint32_t gid);  // instead of this process's user; before connect()
+    // Before connect(). The connection then outlives a key rotation. Only for manager, issued and
+    // S3 keys: for any other, the cluster would take its file to be renewed.
+    void renew_key_in_memory();
 
     Result<Attr> find(const std::string& path);  // symbolic links are followed
     Result<Attr> make_directory(const std::string& path, uint32_t mode);  // may exist
@@ -36,7 +40,8 @@ public:
     // Gives the root directory to this process's user and group, if it is root's and empty.
     // Like a mount by root, this needs a cluster without keys or a key that allows root.
     Status claim_empty_root();
-    Status remove(const std::string& path);  // a file, or an empty directory
+    Status remove(const std::string& path);            // a file, or an empty directory
+    Status remove_directory(const std::string& path);  // an empty one, or a snapshot
     // Made or emptied, for writing.
     Result<HandleId> create(const std::string& path, uint32_t mode);
     // Stores what `fill` writes, about `size` bytes. `path` changes only after all of it is
@@ -94,6 +99,7 @@ public:
     Status sync();
 
 private:
+    friend class RemoteEntries;
     struct Inside;
     class FileClone;
     class TreeClone;

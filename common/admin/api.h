@@ -39,6 +39,9 @@ struct ApiRequest {
     Hello from = {.role = Role::admin, .node = {}, .incarnation = {}, .login = {}};
     std::string address = {};
     std::string volume = {};  // a router has taken it out of the arguments
+    // Of a request by a manager key: that key, and the directory at which its paths start.
+    uint64_t manager = 0;
+    InodeId root = kRootInode;
 
     bool is_order() const { return method != "GET"; }
     // Between programs, and with secrets: HTTP passes none of these on, and no log shows them.

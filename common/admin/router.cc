@@ -122,7 +122,8 @@ void Router::run(const Route& route, const ApiRequest& request, const ApiDone& d
                                           known.empty() ? "none" : "",
                                           fmt::join(known, ", "))));
     }
-    if (right_of(request.from.role) < route.right) {
+    if (right_of(request.from.role) < route.right &&
+        !(is_delegated && is_delegated(request, route.text))) {
         const std::string_view role = role_name(request.from.role);
         return done(
             api_error(403,

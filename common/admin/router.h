@@ -25,6 +25,9 @@ public:
         return "key " + std::to_string(credential);
     };
 
+    // Admits a caller whose role lacks the route's right. The handler must confine the request.
+    std::function<bool(const ApiRequest&, std::string_view route)> is_delegated;
+
     // Its routes about one volume take the argument `volume`, and get it in ApiRequest::volume.
     bool has_volumes = false;
 

@@ -5,23 +5,37 @@
 #include "common/base/words.h"
 #include "metad/admin/history/order_text.h"
 #include "metad/admin/routes.h"
+#include "metad/admin/routes/managers.h"
 #include "metad/backup/keeper.h"
 #include "metad/service/leader/porter.h"
 
 namespace lumeofs::metad {
 namespace {
 
+bool is_of_other_volume(const ApiRequest& request) {
+    return !request.volume.empty() && request.volume != kDefaultVolume;
+}
+
+void serve_as_leader(Office& at, const Route& route, ApiRequest request, const ApiDone& done) {
+    if (right_of(request.from.role) < route.right) {  // see Router::is_delegated
+        request.manager = request.from.login.credential;
+        if (request.volume.empty() && request.is_about_one_volume())
+            request.volume = volume_of_manager(at.leader, request.manager);
+    }
+    if (is_of_other_volume(request)) return ask_named_volume(at, request, done);
+    if (const Status may = confine_to_manager(at.leader, &request); !may.is_ok())
+        return done(api_error(may));
+    if (request.volume.empty()) pass_to_all_volumes(at, request);
+    std::get<AskLeader*>(route.handler)(at, request, done);
+}
+
 void serve(Here& here, const Route& route, const ApiRequest& request, const ApiDone& done) {
-    const bool is_of_other = !request.volume.empty() && request.volume != kDefaultVolume;
     if (AskHere* const* ask = std::get_if<AskHere*>(&route.handler))
-        return is_of_other ? ask_own_replica(here, request, done) : (*ask)(here, request, done);
+        return (is_of_other_volume(request) ? ask_own_replica : *ask)(here, request, done);
     Office* office = here.office();
     if (office == nullptr) return done(not_leader(here.consensus.leader_address()));
     here.consensus.read_barrier(office->leader.guarded([=](const Status& status) {
-        if (!status.is_ok()) return done(not_leader(""));
-        if (is_of_other) return ask_named_volume(*office, request, done);
-        if (request.volume.empty()) pass_to_all_volumes(*office, request);
-        std::get<AskLeader*>(route.handler)(*office, request, done);
+        status.is_ok() ? serve_as_leader(*office, route, request, done) : done(not_leader(""));
     }));
 }
 
@@ -69,8 +83,17 @@ AdminService::AdminService(const Parts& parts)
         const wire::CredentialT* key = keys.credential(credential);
         return key ? name_of(*key) : plain(credential);
     };
+    // Only group 0 has the keys, and passes a manager's requests on to its volume.
+    router_.is_delegated = [this](const ApiRequest& request, std::string_view route) {
+        const wire::CredentialT* key = here_.state.credential(request.from.login.credential);
+        return key && key->manages && is_manager_route(route);
+    };
     router_.has_volumes = here_.group() == 0;
     for (const Route& route : kRoutes) {
+        // Only serve_as_leader() confines a manager.
+        LFS_ASSERT(
+            !is_manager_route(route.text) ||
+            (route.right > Right::glance && std::holds_alternative<AskLeader*>(route.handler)));
         router_.add(route.text,
                     route.right,
                     [this, &route](const ApiRequest& request, const ApiDone& done) {

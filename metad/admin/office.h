@@ -4,6 +4,7 @@
 // single-thread: the metad loop.
 #pragma once
 
+#include "metad/admin/health/gateway_roster.h"
 #include "metad/admin/health/health_monitor.h"
 #include "metad/admin/here.h"
 #include "metad/jobs/leader_jobs.h"
@@ -21,7 +22,9 @@ struct Office {
     Progress optimizing{"optimize"};
     bool is_rotating = false;   // the cluster key
     bool is_enrolling = false;  // one daemon at a time, so that each gets a number of its own
-    NodeId newest_metad = {};   // that was enrolled; it may be no member yet
+    bool is_creating_key = false;
+    NodeId newest_metad = {};  // that was enrolled; it may be no member yet
+    GatewayRoster gateways = {};
 };
 
 // A callback for Leader::propose(): continues with `then`, or answers the request with the error.

@@ -20,9 +20,9 @@ using AskLeader = void(Office&, const ApiRequest&, const ApiDone&);
 
 // cluster.cc: the cluster in one look
 AskHere cluster_health, own_health, own_status;
-AskLeader cluster_status, list_sessions, evict_session;
+AskLeader cluster_status, note_gateway;
 // settings.cc: cluster-wide settings; clients.cc: the clients of all volumes
-AskLeader cluster_config, change_setting, list_all_clients;
+AskLeader cluster_config, change_setting, list_all_clients, list_sessions, evict_session;
 // locks.cc: the locks of programs
 AskLeader list_locks, break_locks;
 // nodes.cc: the life of a node
@@ -77,7 +77,8 @@ Json restored_to(const Leader& leader);
 AskHere hold_key, give_tickets, check_token;
 AskLeader list_tokens, create_token, revoke_token, enrol, show_keys, rotate_key, retire_keys,
     renew_key, list_audit;
-AskLeader extend_token, replace_token;
+AskLeader extend_token, replace_token, reissue_token;
+AskLeader find_s3_key, list_s3_keys;  // s3_credentials.cc
 Result<auth::ClusterKeys*> keys_of(const Here& here);
 Json dormant_key_holders(Office& at);
 // export_routes.cc: which addresses may mount
@@ -115,6 +116,7 @@ inline constexpr Route kRoutes[] = {
     {"POST /cluster/stop enable", Right::admin, set_cluster_stop},
     {"GET /login/mounts", Right::admin, list_own_mounts},
     {"GET /login/departure node needed", Right::any, judge_departure},
+    {"POST /login/gateway host url release stopping", Right::glance, note_gateway},
     {"GET /health", Right::view, own_health},
     {"GET /status", Right::view, own_status},
     {"POST /mutes/* node for", Right::operate, mute},
@@ -122,7 +124,7 @@ inline constexpr Route kRoutes[] = {
     {"GET /events limit own after kind", Right::view, list_events},
     {"GET /clients limit", Right::view, list_all_clients},
     {"GET /activity by limit", Right::admin, list_activity},
-    {"GET /sessions limit after", Right::view, list_sessions},
+    {"GET /sessions limit after key", Right::view, list_sessions},
     {"DELETE /sessions/*", Right::admin, evict_session},
     {"GET /locks path inode limit", Right::view, list_locks},
     {"DELETE /locks path inode host", Right::admin, break_locks},
@@ -138,7 +140,8 @@ inline constexpr Route kRoutes[] = {
     {"DELETE /nodes/* lost chunks", Right::admin, remove_node},
     {"POST /nodes/*/readmit", Right::admin, readmit_node},
     {"GET /nodes/*/disks", Right::view, ask_about_disks},
-    {"POST /nodes/*/disks path anyway", Right::admin, ask_about_disks},
+    {"POST /nodes/*/disks path anyway class", Right::admin, ask_about_disks},
+    {"POST /nodes/*/disks/class path class", Right::admin, ask_about_disks},
     {"DELETE /nodes/*/disks path lost anyway", Right::admin, remove_disk},
     {"POST /nodes/*/disks/replace path with anyway", Right::admin, ask_about_disks},
     {"POST /nodes/*/disks/drain path", Right::operate, ask_about_disks},
@@ -168,7 +171,9 @@ inline constexpr Route kRoutes[] = {
     {"PUT /volume-hosts/*", Right::admin, set_hosting},
     {"DELETE /volume-hosts/*", Right::admin, set_hosting},
     {"GET /login/volumes", Right::admin, tell_of_volumes},
-    {"POST /login/volume group method path arguments caller", Right::admin, take_for_volume},
+    {"POST /login/volume group method path arguments caller manager address",
+     Right::admin,
+     take_for_volume},
     {"GET /login/directory path", Right::admin, find_directory},
 
     {"GET /chunks node state limit after", Right::view, list_chunks},
@@ -245,12 +250,14 @@ inline constexpr Route kRoutes[] = {
     {"DELETE /backup/newer", Right::admin, accept_newer},
 
     {"GET /tokens limit after", Right::admin, list_tokens},
-    {"POST /tokens name role export ro root as uids net expires max_ops uses volume mirror",
+    {"POST /tokens name role export ro root as uids net expires max_ops uses volume mirror "
+     "manage no_manage s3 gateway reuse",
      Right::admin,
      create_token},
     {"DELETE /tokens/*", Right::admin, revoke_token},
     {"POST /tokens/*/extend expires", Right::admin, extend_token},
     {"POST /tokens/*/replace expires", Right::admin, replace_token},
+    {"POST /tokens/*/reissue stored", Right::admin, reissue_token},
     {"GET /exports", Right::view, list_exports},
     {"PUT /exports network path volume ro squash anyway", Right::admin, set_export},
     {"DELETE /exports network volume anyway", Right::admin, remove_export},
@@ -263,6 +270,8 @@ inline constexpr Route kRoutes[] = {
     {"POST /login/join node", Right::any, enrol},
     {"POST /login/renew", Right::any, renew_key},
     {"POST /login/check token address", Right::any, check_token},
+    {"GET /login/s3 limit after", Right::glance, list_s3_keys},
+    {"GET /login/s3/*", Right::glance, find_s3_key},
     {"POST /login/hold key", Right::admin, hold_key},
     {"POST /login/user session uid gid groups directory route arguments",
      Right::glance,

@@ -103,13 +103,14 @@ std::vector<ExpiringKey> AccessWatch::expiring_keys(const Facts& facts) {
     }
     std::vector<ExpiringKey> keys;
     std::set<uint64_t> replaced;
-    std::set<std::string_view> newer_names;
+    std::set<std::pair<uint64_t, std::string_view>> newer_names;  // with their issuers
     const Credentials& all = leader_.state.credentials();
     for (auto at = all.rbegin(); at != all.rend(); ++at) {
         const wire::CredentialT& key = at->second;
         if (key.revoked_ns != 0 || Role{key.role} == Role::join) continue;
         replaced.insert(key.replaces);
-        const bool is_replaced = !newer_names.insert(key.name).second || replaced.contains(key.id);
+        const bool is_replaced =
+            !newer_names.emplace(key.issuer, key.name).second || replaced.contains(key.id);
         if (key.expires_ns == 0) continue;
         keys.push_back({key.id,
                         key.name,

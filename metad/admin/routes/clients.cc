@@ -5,6 +5,9 @@
 
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
+#include "metad/admin/routes/managers.h"
+#include "metad/jobs/base/paths.h"
+#include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -81,6 +84,68 @@ Json traffic_json(const ClientTraffic& traffic, Nanos now) {
             {"kernel", Json::unless_empty(traffic.kernel)},
             {"restarts_after_crash", traffic.kernel.empty() ? Json() : Json(traffic.restarts)},
             {"lost_in_crash", known(traffic.lost_in_crash)}};
+}
+
+void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    LFS_OR_ANSWER(const uint64_t after, request.after());
+    Leader& leader = at.leader;
+    const Nanos now = leader.loop.now();
+    std::map<SessionId, InodeId> owed;
+    for (const PendingRecall& recall : leader.leases.pending())
+        owed.emplace(recall.session, recall.ino);
+    const ManagedKeys managed(leader, request);
+    const Json only_key = request.arguments["key"];
+    Paths paths(leader.state, Paths::kUsualRows, request.root);
+    std::vector<Json> items;
+    const auto& parked = at.parts.sessions.dormant().parked();
+    std::map<SessionId, const LiveSession*> sessions;
+    for (auto it = leader.sessions.first_after(SessionId{after}); it != leader.sessions.end(); ++it)
+        sessions.emplace(it->first, &it->second);
+    for (auto it = parked.upper_bound(SessionId{after}); it != parked.end(); ++it)
+        sessions.emplace(it->first, &it->second);
+    for (const auto& [id, session] : sessions) {
+        if (items.size() == limit) return done(api_list(items, items.back()["id"].number()));
+        const LiveSession& live = *session;
+        const auto row = leader.state.session(id);
+        if (!row || !managed.contains(row->credential)) continue;
+        const char* state =
+            leader.leases.is_dormant(id) || parked.contains(id) ? "dormant" : "live";
+        // The leader's own count includes the closed files that a client caches.
+        const bool is_reported = !live.traffic.release.empty();
+        const wire::CredentialT* key = leader.cluster->state.credential(row->credential);
+        if (!only_key.is_null() && (!key || key->name != only_key.text())) continue;
+        items.push_back(
+            {{"id", id.to_string()},
+             {"host", row->host},
+             {"mount", row->mount},
+             {"address", live.peer ? Json(live.peer->address()) : Json()},
+             {"key", key ? Json(key->name) : Json()},
+             {"key_id", key ? Json(std::to_string(key->id)) : Json()},
+             {"state", live.ending ? "fenced" : state},
+             {"connected", live.peer != nullptr},
+             {"last_heard_ms", (now - live.last_renewed) / kMillisecond},
+             {"session", id.value},
+             {"silent_ms", (now - live.last_renewed) / kMillisecond},
+             {"open_files",
+              is_reported ? live.traffic.open_files : leader.leases.opened_by(id).size()},
+             {"ops_per_s", static_cast<uint64_t>(live.operations.per_second(now))},
+             {"owes", owed.contains(id) ? Json(paths.called(owed[id])) : Json()}});
+        items.back().merge(traffic_json(live.traffic, now));
+    }
+    done(api_list(items));
+}
+
+void evict_session(Office& at, const ApiRequest& request, const ApiDone& done) {
+    const SessionId id{parse_number(request.subject).value_or(0)};
+    const auto row = at.leader.state.session(id);
+    if (!row || !ManagedKeys(at.leader, request).contains(row->credential)) {
+        return done(api_error(
+            404, "not_found", "there is no session " + request.subject, "lumeofs client list"));
+    }
+    at.parts.sessions.evict(id, [=] {
+        done({200, {{"id", id.to_string()}, {"state", "fenced"}}});
+    });
 }
 
 void list_all_clients(Office& at, const ApiRequest& request, const ApiDone& done) {

@@ -1,17 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-// The cluster in one look: status, health, clients.
+// The cluster in one look: status and health.
 #include "common/admin/judge_group.h"
 #include "common/admin/process_routes.h"
 #include "common/base/release.h"
 #include "common/base/words.h"
 #include "metad/admin/health/capacity.h"
+#include "metad/admin/health/storage_classes.h"
 #include "metad/admin/health/volume_trouble.h"
 #include "metad/admin/routes.h"
-#include "metad/admin/routes/clients.h"
 #include "metad/admin/routes/legacy_fields.h"
 #include "metad/admin/routes/node_names.h"
-#include "metad/jobs/base/paths.h"
-#include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -106,7 +104,7 @@ Json status_json(const Leader& leader, const Report& report) {
     out.set("chunkds",
             {{"total", facts.chunkds.size()},
              {"online", std::ranges::count_if(facts.chunkds, &ChunkdFacts::responds)}});
-    out.set("capacity", capacity_json(facts));
+    out.set("capacity", capacity_json(facts).set("classes", classes_json(facts)));
     const Sums trash = leader.state.in_trash();
     out.set("trash", {{"files", trash.inodes()}, {"bytes", trash.bytes}});
     out.set("snapshots", leader.state.snapshot_count());
@@ -160,11 +158,20 @@ void cluster_status(Office& at, const ApiRequest& request, const ApiDone& done) 
     const bool is_brief = request.from.role == Role::client &&
                           (request.from.login.is_set() || !at.leader.settings.exports->empty());
     at.health.report_after_roll_call([&at, done, is_brief](const Report& report) {
-        const Json all = status_json(at.leader, report);
+        Json all = status_json(at.leader, report);
+        all.set("s3_gateways", at.gateways.list(at.leader.loop.now()));
         Json brief;
         for (const char* key : {"health", "can_read", "can_write"}) brief.set(key, all[key]);
         done({200, is_brief ? brief : all});
     });
+}
+
+void note_gateway(Office& at, const ApiRequest& request, const ApiDone& done) {
+    const wire::CredentialT* key = at.leader.state.credential(request.from.login.credential);
+    if (request.from.login.is_set() && !(key && key->gateway))
+        return done(api_error(Status(Errc::acces, "this needs a gateway key")));
+    at.gateways.note(request.arguments, at.leader.loop.now());
+    done({200, Json::object()});
 }
 
 // Answered without a leader, too: that there is none is the answer then.
@@ -219,63 +226,6 @@ void own_status(Here& here, const ApiRequest&, const ApiDone& done) {
                       {"is_open", here.is_open},
                       {"key_generation", keys ? Json(keys->current().generation) : Json()},
                       {"problem_ages_seconds", ages}})});
-}
-
-void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
-    LFS_OR_ANSWER(const uint64_t limit, request.limit());
-    LFS_OR_ANSWER(const uint64_t after, request.after());
-    Leader& leader = at.leader;
-    const Nanos now = leader.loop.now();
-    std::map<SessionId, InodeId> owed;
-    for (const PendingRecall& recall : leader.leases.pending())
-        owed.emplace(recall.session, recall.ino);
-    Paths paths(leader.state);
-    std::vector<Json> items;
-    const auto& parked = at.parts.sessions.dormant().parked();
-    std::map<SessionId, const LiveSession*> sessions;
-    for (auto it = leader.sessions.first_after(SessionId{after}); it != leader.sessions.end(); ++it)
-        sessions.emplace(it->first, &it->second);
-    for (auto it = parked.upper_bound(SessionId{after}); it != parked.end(); ++it)
-        sessions.emplace(it->first, &it->second);
-    for (const auto& [id, session] : sessions) {
-        if (items.size() == limit) return done(api_list(items, items.back()["id"].number()));
-        const LiveSession& live = *session;
-        const auto row = leader.state.session(id);
-        if (!row) continue;
-        const char* state =
-            leader.leases.is_dormant(id) || parked.contains(id) ? "dormant" : "live";
-        // The leader's own count includes the closed files that a client caches.
-        const bool is_reported = !live.traffic.release.empty();
-        const wire::CredentialT* key = leader.cluster->state.credential(row->credential);
-        items.push_back(
-            {{"id", id.to_string()},
-             {"host", row->host},
-             {"mount", row->mount},
-             {"address", live.peer ? Json(live.peer->address()) : Json()},
-             {"key", key ? Json(key->name) : Json()},
-             {"state", live.ending ? "fenced" : state},
-             {"connected", live.peer != nullptr},
-             {"last_heard_ms", (now - live.last_renewed) / kMillisecond},
-             {"session", id.value},
-             {"silent_ms", (now - live.last_renewed) / kMillisecond},
-             {"open_files",
-              is_reported ? live.traffic.open_files : leader.leases.opened_by(id).size()},
-             {"ops_per_s", static_cast<uint64_t>(live.operations.per_second(now))},
-             {"owes", owed.contains(id) ? Json(paths.called(owed[id])) : Json()}});
-        items.back().merge(traffic_json(live.traffic, now));
-    }
-    done(api_list(items));
-}
-
-void evict_session(Office& at, const ApiRequest& request, const ApiDone& done) {
-    const SessionId id{parse_number(request.subject).value_or(0)};
-    if (!at.leader.state.session(id)) {
-        return done(api_error(
-            404, "not_found", "there is no session " + request.subject, "lumeofs client list"));
-    }
-    at.parts.sessions.evict(id, [=] {
-        done({200, {{"id", id.to_string()}, {"state", "fenced"}}});
-    });
 }
 
 }  // namespace lumeofs::metad

@@ -44,21 +44,19 @@ std::string export_loss(const ExportRule* was, const ExportRule* next, const wir
 std::string risk_of_exports(Leader& leader, const ExportRules& rules, const AllClients& clients) {
     const ExportRules& before = *leader.settings.exports;
     if (rules.empty()) return before.empty() ? "" : "without any rule, every address may mount";
-    std::set<std::string> exempt;
-    std::map<std::string, const wire::ExportT*> key_exports;
-    const auto& keys = leader.state.credentials();
-    for (const auto& [id, key] : keys) {
-        if (leader.passes.has_ended(id)) continue;
-        if (Role{key.role} == Role::admin) exempt.insert(key.name);
-        key_exports[key.name] = key.exported.get();
+    std::map<std::string, const wire::CredentialT*> named;  // for older leaders, which give no ID
+    for (const auto& [id, key] : leader.state.credentials()) {
+        if (!leader.passes.has_ended(id)) named[key.name] = &key;
     }
     for (const Json& client : clients.items) {
         const std::string address = client["address"].text(), volume = client["volume"].text();
-        if (address.empty() || exempt.contains(client["key"].text())) continue;
+        const wire::CredentialT* key = leader.state.credential(client["key_id"].number());
+        if (!key) key = named[client["key"].text()];
+        if (address.empty() || (key && Role{key->role} == Role::admin)) continue;
         const ExportRule* was = matching_rule(before, address, volume);
         const ExportRule* next = matching_rule(rules, address, volume);
         if (!was && !before.empty()) continue;
-        const std::string loss = export_loss(was, next, key_exports[client["key"].text()]);
+        const std::string loss = export_loss(was, next, key ? key->exported.get() : nullptr);
         if (loss.empty()) continue;
         return fmt::format("the mount {}:{} at {} would {}, and could lose unsynced changes",
                            client["host"].text(),

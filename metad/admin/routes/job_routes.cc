@@ -2,14 +2,27 @@
 // The tree jobs of a volume. Clients start them, so that they have a user's rights.
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
+#include "metad/admin/routes/managers.h"
 #include "metad/admin/routes/tree_orders.h"
 #include "metad/namespace/records/tree_job.h"
 
 namespace lumeofs::metad {
+namespace {
 
-void list_jobs(Office& at, const ApiRequest&, const ApiDone& done) {
+std::vector<wire::TreeJobT> visible_jobs(Office& at, const ApiRequest& request, uint64_t id = 0) {
+    const ManagedKeys managed(at.leader, request);
+    std::vector<wire::TreeJobT> jobs = at.leader.state.tree_jobs(id);
+    std::erase_if(jobs, [&managed](const wire::TreeJobT& job) {
+        return !managed.contains(job.request->client->credential);
+    });
+    return jobs;
+}
+
+}  // namespace
+
+void list_jobs(Office& at, const ApiRequest& request, const ApiDone& done) {
     std::vector<Json> items;
-    for (const wire::TreeJobT& job : at.leader.state.tree_jobs())
+    for (const wire::TreeJobT& job : visible_jobs(at, request))
         items.push_back(record::tree_job_json(job));
     done(api_list(items));
 }
@@ -20,7 +33,7 @@ void cancel_job(Office& at, const ApiRequest& request, const ApiDone& done) {
     const std::string what = "job " + request.subject;
     const ApiAnswer unknown =
         api_error(404, "not_found", "there is no " + what, "lumeofs job list");
-    if (op.job == 0 || at.leader.state.tree_jobs(op.job).empty()) return done(unknown);
+    if (op.job == 0 || visible_jobs(at, request, op.job).empty()) return done(unknown);
     carry_out(at, op, [=, &at, id = op.job](const wire::MetaReplyT& reply) {
         if (reply.errc != 0) return done(refusal(reply, what));
         const std::vector<wire::TreeJobT> jobs = at.leader.state.tree_jobs(id);

@@ -85,9 +85,16 @@ void find_behind(Office& at, const std::function<void(const std::vector<std::str
     };
     const auto add_others = [=, &at](std::vector<std::string> behind) {
         for (const auto& [id, key] : at.leader.state.credentials()) {
-            if (key.generation < current && !at.leader.passes.has_ended(id) &&
-                !at.leader.is_removed(NodeId{key.node}))
+            if (at.leader.passes.has_ended(id) || at.leader.is_removed(NodeId{key.node})) continue;
+            if (needs_reissue(key, current) && !key.manages) {
+                behind.push_back(
+                    name_of(key) +
+                    (key.issuer == 0
+                         ? fmt::format(" (`lumeofs token reissue {}`)", id)
+                         : fmt::format(" (to be reissued by its manager, key {})", key.issuer)));
+            } else if (needs_reissue(key, current) || key.generation < current) {
                 behind.push_back(name_of(key));
+            }
         }
         add_mounts_behind(at, current, behind);
         then(behind);
@@ -104,7 +111,7 @@ std::vector<Json> find_copied(Leader& leader) {
     std::vector<Json> names;
     for (const auto& [id, key] : leader.state.credentials()) {
         if (rotation && key.made_ns < rotation->since && key.generation >= rotation->generation &&
-            key.node == 0 && !leader.passes.has_ended(id))
+            key.node == 0 && key.issuer == 0 && !leader.passes.has_ended(id))
             names.emplace_back(name_of(key));
     }
     return names;
@@ -254,8 +261,17 @@ void renew_key(Office& at, const ApiRequest& request, const ApiDone& done) {
     const ApiAnswer answer{200,
                            {{"key", auth::token_line(token)},
                             {"replaces", std::vector<Json>(replaced.begin(), replaced.end())}}};
-    at.leader.passes.note_generation(
-        token.id, from.login.generation, [done, answer] { done(answer); });
+    const wire::CredentialT* found = at.leader.state.credential(token.id);
+    if (!found || !found->manages) {
+        return at.leader.passes.note_generation(
+            token.id, from.login.generation, [done, answer] { done(answer); });
+    }
+    wire::CredentialT manager = *found;
+    if (!note_stored(from.login.generation, &manager)) return done(answer);
+    at.leader.passes.save({manager}, [=, &at](const Status& saved) {
+        if (saved.code() == Errc::conflict) return renew_key(at, request, done);
+        done(saved.is_ok() ? answer : api_error(saved));
+    });
 }
 
 // For an HTTP door: whose token a visitor has shown.

@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <cstring>
 
-#include "common/base/quantities.h"
 #include "common/base/text.h"
 #include "common/base/words.h"
 #include "common/wire/frame.h"
-#include "common/wire/id_map.h"
 #include "metad/admin/audit.h"
 #include "metad/admin/routes.h"
+#include "metad/admin/routes/key_rights.h"
+#include "metad/admin/routes/managers.h"
+#include "metad/admin/routes/s3_credentials.h"
 #include "metad/service/leader/porter.h"
 #include "metad/service/sessions/session_service.h"
 
@@ -17,127 +18,15 @@ namespace lumeofs::metad {
 namespace {
 
 constexpr size_t kKeyNameMax = 64;
-constexpr Nanos kJoinTime = kDay;
+constexpr ptrdiff_t kIssuedKeysMax = 10'000;
 constexpr NodeId kFirstChunkd{101};
 
-Status wrong_argument(const ApiRequest& request, std::string_view key, std::string_view expected) {
-    return Status(
-        Errc::inval,
-        fmt::format("{} must be {}, not {}", key, expected, request.arguments[key].compact()));
-}
-
-// Numbers between these marks, in this order.
-std::optional<std::vector<uint32_t>> ids_in(std::string_view text, std::string_view marks) {
-    std::vector<uint32_t> ids;
-    for (size_t i = 0; i <= marks.size(); ++i) {
-        const size_t end = i < marks.size() ? text.find(marks[i]) : text.size();
-        const uint64_t id = parse_number(text.substr(0, end)).value_or(UINT64_MAX);
-        if (end == std::string_view::npos || id >= UINT32_MAX) return std::nullopt;
-        ids.push_back(static_cast<uint32_t>(id));
-        text.remove_prefix(std::min(end + 1, text.size()));
-    }
-    return ids;
-}
-
-Result<std::unique_ptr<wire::IdMap>> id_map_of(const ApiRequest& request) {
-    const Json as = request.arguments["as"], uids = request.arguments["uids"];
-    const bool root = request.arguments["root"].flag();
-    if (root + !as.is_null() + !uids.is_null() > 1)
-        return Status(Errc::inval, "give only one of root, as and uids");
-    if (root) return std::unique_ptr<wire::IdMap>();
-    if (!as.is_null()) {
-        const auto ids = ids_in(as.text(), ":");
-        if (!ids || (*ids)[0] == 0) return wrong_argument(request, "as", "UID:GID, and not root");
-        return std::make_unique<wire::IdMap>(wire::squashing_all((*ids)[0], (*ids)[1]));
-    }
-    if (uids.is_null()) return std::make_unique<wire::IdMap>(wire::squashing_root());
-    const auto ids = ids_in(uids.text(), "-=");
-    if (!ids || (*ids)[0] > (*ids)[1] || (*ids)[2] == 0 ||
-        (*ids)[1] - (*ids)[0] >= UINT32_MAX - (*ids)[2]) {
-        return wrong_argument(request, "uids", "FIRST-LAST=TO, such as 1000-1999=501000");
-    }
-    return std::make_unique<wire::IdMap>(wire::shifting((*ids)[0], (*ids)[1], (*ids)[2]));
-}
-
-std::string ids_text(const wire::IdMap* ids) {
-    if (!ids) return "root";
+std::string ids_text(const wire::ExportT& exported) {
+    const wire::IdMap* ids = exported.ids.get();
+    if (!ids) return exported.no_manage ? "root, no management" : "root";
     if (ids->hides()) return fmt::format("{}-{}={}", ids->first(), ids->last(), ids->to());
     if (ids->first() <= ids->last()) return "root squashed";
     return fmt::format("as {}:{}", ids->other_uid(), ids->other_gid());
-}
-
-// Where a key's directory is.
-struct Opened {
-    std::optional<uint32_t> group;
-    InodeId root;  // 0: in group 0
-};
-
-Status read_export(StateMachine& state,
-                   const ApiRequest& request,
-                   const Opened& in,
-                   wire::CredentialT* key) {
-    const Json& given = request.arguments;
-    if (Role{key->role} != Role::client) {
-        for (const char* name :
-             {"export", "ro", "root", "as", "uids", "max_ops", "volume", "mirror"}) {
-            if (!given[name].is_null())
-                return Status(Errc::inval, fmt::format("{} is for the role client only", name));
-        }
-        return {};
-    }
-    key->exported = std::make_unique<wire::ExportT>();
-    key->mirror = given["mirror"].flag();
-    for (const char* name : {"export", "ro", "as", "uids"}) {
-        if (key->mirror && !given[name].is_null())
-            return Status(Errc::inval,
-                          fmt::format("a mirror token needs full access: omit {}", name));
-    }
-    key->exported->path = given["export"].is_null() ? "/" : given["export"].text();
-    LFS_ASSIGN(const InodeId root,
-               in.root ? Result(in.root) : directory_at(state, key->exported->path));
-    key->exported->group = key->mirror ? in.group.value_or(0) : in.group;
-    key->exported->root = root.value;
-    key->exported->read_only = given["ro"].flag();
-    if (!key->mirror) {
-        LFS_ASSIGN(key->exported->ids, id_map_of(request));
-    }
-    LFS_ASSIGN(const uint64_t most, request.number("max_ops", 0, 1, 100'000'000));
-    key->max_ops = static_cast<uint32_t>(most);
-    return {};
-}
-
-Status read_expiry(const ApiRequest& request, Nanos now, wire::CredentialT* key) {
-    if (request.arguments["expires"].is_null()) return {};
-    const std::string expires = request.arguments["expires"].text();
-    if (expires == "never") {
-        key->expires_ns = 0;
-        return {};
-    }
-    const bool is_date = looks_like_date(expires);
-    const Result<Nanos> time = is_date ? parse_date(expires) : parse_duration(expires);
-    if (!time) return time.status().with_context("expires");
-    const Nanos lifetime = is_date ? *time - now : *time;
-    if (lifetime <= 0 || lifetime > 36'500 * kDay)
-        return wrong_argument(request, "expires", "in the next 100 years, such as 12h or 90d");
-    key->expires_ns = now + lifetime;
-    return {};
-}
-
-Status read_bounds(const ApiRequest& request, Nanos now, wire::CredentialT* key) {
-    const std::string networks = request.arguments["net"].text();
-    for (size_t at = 0; !request.arguments["net"].is_null() && at <= networks.size();) {
-        const auto& one =
-            key->networks.emplace_back(networks.substr(at, networks.find(',', at) - at));
-        if (!Network::parse(one)) return wrong_argument(request, "net", Network::kExpected);
-        at += one.size() + 1;
-    }
-    const bool joins = Role{key->role} == Role::join;
-    if (!joins && !request.arguments["uses"].is_null())
-        return Status(Errc::inval, "uses is for the roles chunkd and metad only");
-    LFS_ASSIGN(const uint64_t uses, request.number("uses", joins ? 1 : 0, 1, 10'000));
-    key->uses_left = static_cast<uint32_t>(uses);
-    if (joins) key->expires_ns = now + kJoinTime;
-    return read_expiry(request, now, key);
 }
 
 wire::CredentialT new_key(Leader& leader, const ApiRequest& request, Role role) {
@@ -154,38 +43,54 @@ wire::CredentialT new_key(Leader& leader, const ApiRequest& request, Role role) 
     return key;
 }
 
-// By its id, or by its name if it is in force.
-const wire::CredentialT* find_key(Leader& leader, const std::string& text) {
+// By its id, or by its name if it is in force. Each issuer has its own names. Issuer 0, the
+// administrators, finds every key by its id.
+const wire::CredentialT* find_key(Leader& leader, const std::string& text, uint64_t issuer) {
+    if (const auto number = parse_number(text)) {
+        const wire::CredentialT* key = leader.state.credential(*number);
+        return key && (issuer == 0 || key->issuer == issuer) ? key : nullptr;
+    }
     for (const auto& [id, key] : leader.state.credentials()) {
-        if (parse_number(text) == id || (key.name == text && !leader.passes.has_ended(id)))
-            return &key;
+        if (key.issuer == issuer && key.name == text && !leader.passes.has_ended(id)) return &key;
     }
     return nullptr;
 }
 
 // The same, or else the newest expired key of that name.
-const wire::CredentialT* find_key_even_expired(Leader& leader, const std::string& text) {
-    const wire::CredentialT* found = find_key(leader, text);
+const wire::CredentialT* find_key_even_expired(Leader& leader,
+                                               const std::string& text,
+                                               uint64_t issuer) {
+    const wire::CredentialT* found = find_key(leader, text, issuer);
     if (found) return found;
     for (const auto& [id, key] : leader.state.credentials()) {
-        if (key.name == text && key.revoked_ns == 0) found = &key;
+        if (key.issuer == issuer && key.name == text && key.revoked_ns == 0) found = &key;
     }
     return found;
 }
 
+ApiAnswer no_such_key(const ApiRequest& request) {
+    return api_error(
+        404, "not_found", "no valid key is named " + request.subject, "lumeofs token list");
+}
+
+ApiAnswer keys_need_format() {
+    return api_error(409, "conflict", "this needs cluster format 3", "lumeofs upgrade status");
+}
+
 Result<wire::CredentialT> key_to_continue(Leader& leader, const std::string& text) {
-    const wire::CredentialT* key = find_key_even_expired(leader, text);
+    const wire::CredentialT* key = find_key_even_expired(leader, text, 0);
     if (!key)
         return Status(Errc::noent,
                       "no key is named " + excerpt(text) + ": see `lumeofs token list`");
     if (const Status ended = check_in_force(*key, 0); !ended.is_ok())
         return Status(Errc::conflict, ended.text());
-    if (const wire::CredentialT* other = find_key(leader, key->name); other && other != key)
+    if (const wire::CredentialT* other = find_key(leader, key->name, key->issuer);
+        other && other != key)
         return Status(Errc::conflict, name_of(*other) + " has taken the name of that key");
     return *key;
 }
 
-Status check_key_name(Leader& leader, const ApiRequest& request, const std::string& name) {
+Status check_key_name(const ApiRequest& request, const std::string& name) {
     const auto is_plain = [](unsigned char c) { return std::isalnum(c) || strchr("._-@", c); };
     if (name.empty()) return Status(Errc::inval, "--name is required");
     if (name.size() > kKeyNameMax || parse_number(name) || name.find('\0') != std::string::npos ||
@@ -193,16 +98,33 @@ Status check_key_name(Leader& leader, const ApiRequest& request, const std::stri
         return wrong_argument(
             request, "name", "up to 64 letters, digits and ._-@ (not only digits)");
     }
-    const wire::CredentialT* other = find_key(leader, name);
-    if (!other) return {};
-    return Status(Errc::exist,
-                  name_of(*other) + " already has that name: choose another, or revoke it");
+    return {};
+}
+
+Status check_room_for_key(Leader& leader, uint64_t issuer) {
+    const auto counts = [issuer](const auto& one) {
+        return one.second.issuer == issuer && one.second.revoked_ns == 0;
+    };
+    if (issuer == 0 || std::ranges::count_if(leader.state.credentials(), counts) < kIssuedKeysMax)
+        return {};
+    return Status(Errc::nospc,
+                  fmt::format("a manager has at most {} keys: revoke some", kIssuedKeysMax));
+}
+
+std::string_view key_kind(const wire::CredentialT& key) {
+    if (key.mirror) return "mirror";
+    if (key.manages) return "manager";
+    if (key.gateway) return "gateway";
+    if (key.s3) return "s3";
+    return role_name(Role{Role{key.role} == Role::join ? key.enrols : key.role});
 }
 
 Json key_json(Leader& leader, const wire::CredentialT& key, Nanos now) {
     const Role role{key.role};
-    const Status force = check_in_force(key, now);
-    const bool is_expired = key.expires_ns != 0 && key.expires_ns <= now;
+    const wire::CredentialT& deciding = deciding_key(leader.state, key, now);
+    const Status force = check_in_force(deciding, now);
+    const bool is_expired = deciding.expires_ns != 0 && deciding.expires_ns <= now;
+    const auto& keys = leader.settings.keys;
     const wire::ExportT* exported = key.exported.get();
     std::string opens = exported ? exported->path : "";
     if (exported && exported->group) {
@@ -212,21 +134,22 @@ Json key_json(Leader& leader, const wire::CredentialT& key, Nanos now) {
     return {
         {"id", std::to_string(key.id)},
         {"name", key.name},
-        {"role",
-         key.mirror ? Json("mirror")
-                    : Json(role_name(role == Role::join ? Role{key.enrols} : role))},
+        {"role", key_kind(key)},
         {"state",
-         force.is_ok()         ? (leader.is_removed(NodeId{key.node}) ? "removed" : "valid")
-         : key.revoked_ns != 0 ? "revoked"
-         : is_expired          ? "expired"
-                               : "used"},
+         force.is_ok()              ? (leader.is_removed(NodeId{key.node}) ? "removed" : "valid")
+         : deciding.revoked_ns != 0 ? "revoked"
+         : is_expired               ? "expired"
+                                    : "used"},
         {"export", Json::unless_empty(opens)},
         {"access", exported ? Json(exported->read_only ? "ro" : "rw") : Json()},
-        {"ids", exported ? Json(ids_text(exported->ids.get())) : Json()},
+        {"ids", exported ? Json(ids_text(*exported)) : Json()},
         {"networks", Json::unless_empty(fmt::format("{}", fmt::join(key.networks, ",")))},
         {"max_ops", key.max_ops == 0 ? Json() : Json(key.max_ops)},
         {"uses_left", role == Role::join ? Json(key.uses_left) : Json()},
         {"generation", key.generation},
+        {"needs_reissue", force.is_ok() && keys && needs_reissue(key, keys->current().generation)},
+        {"issuer", key.issuer == 0 ? Json() : Json(std::to_string(key.issuer))},
+        {"snapshot", exported && exported->snapshot != 0 ? Json(exported->snapshot) : Json()},
         {"made_at", date_text(key.made_ns)},
         {"made_by", key.made_by},
         {"replaces", key.replaces == 0 ? Json() : Json(std::to_string(key.replaces))},
@@ -262,11 +185,17 @@ std::vector<Json> metads_json(Leader& leader) {
     return metads;
 }
 
-Json new_token_json(Leader& leader, const auth::ClusterKeys& keys, const wire::CredentialT& key) {
-    std::string line = auth::token_line(keys.token_for(Role{key.role}, {}, key.id));
+Json new_token_json(Leader& leader,
+                    const auth::ClusterKeys& keys,
+                    const wire::CredentialT& key,
+                    Nanos now) {
+    const auth::Token token = keys.token_for(Role{key.role}, {}, key.id);
+    std::string line = auth::token_line(token);
     for (const Json& metad : metads_json(leader))
         line += (line.find('@') == std::string::npos ? "@" : ",") + metad["address"].text();
-    return key_json(leader, key, key.made_ns).set("token", line);
+    Json answer = key_json(leader, key, now);
+    if (key.s3) answer.merge(s3_credentials_json(token));
+    return answer.merge({{"token", line}, {"token_generation", token.generation}});
 }
 
 // A metad that names its number takes the place of a member.
@@ -296,20 +225,25 @@ Result<NodeId> node_to_enrol(Leader& leader, const ApiRequest& request) {
 
 // Answers when no session of the key is left that could write. The leader of a volume that is cut
 // off from group 0 does not know of the revocation: so each one must be heard.
-void end_sessions_of(Office& at, uint64_t credential, Nanos patient_until, const ApiDone& done) {
+void end_sessions_of(Office& at, const Json& revoked, Nanos patient_until, const ApiDone& done) {
+    const uint64_t credential = revoked["id"].number();
     at.jobs.volumes.survey([=, &at] {
-        bool is_used = std::ranges::any_of(at.leader.sessions, [credential](const auto& one) {
-            return one.second.credential == credential && !one.second.ending;
+        const uint64_t issuer = origin_of(at.leader.state, credential);
+        const auto ends = [&](uint64_t id) {
+            const wire::CredentialT* key = at.leader.state.credential(id);
+            return id == credential ||
+                   (key && key->issuer == issuer && at.leader.passes.has_ended(id));
+        };
+        bool is_used = std::ranges::any_of(at.leader.sessions, [&ends](const auto& one) {
+            return ends(one.second.credential) && !one.second.ending;
         });
         std::string unheard;
         for (const VolumeFacts& volume : at.jobs.volumes.facts()) {
             if (!volume.leader()) unheard = volume.volume.name;
             for (const Json& key : volume.share["keys"].items())
-                is_used |= key["id"].number() == credential;
+                is_used |= ends(key["id"].number());
         }
-        const Nanos now = at.leader.loop.wall_now();
-        if (!is_used && unheard.empty())
-            return done({200, key_json(at.leader, *at.leader.state.credential(credential), now)});
+        if (!is_used && unheard.empty()) return done({200, revoked});
         if (!is_used && at.leader.loop.now() >= patient_until) {
             return done(api_error(409,
                                   "not_everywhere",
@@ -318,7 +252,7 @@ void end_sessions_of(Office& at, uint64_t credential, Nanos patient_until, const
                                       "Fix that and try again",
                                   "lumeofs volume query"));
         }
-        const Task again = [=, &at] { end_sessions_of(at, credential, patient_until, done); };
+        const Task again = [=, &at] { end_sessions_of(at, revoked, patient_until, done); };
         at.leader.loop.after(kLookAgain, at.leader.guarded(again));
     });
 }
@@ -335,7 +269,9 @@ void list_tokens(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const uint64_t after, request.after());
     const Credentials& all = at.leader.state.credentials();
     std::vector<Json> items;
+    const uint64_t issuer = ManagedKeys(at.leader, request).issuer();
     for (auto key = all.upper_bound(after); key != all.end(); ++key) {
+        if (issuer != 0 && (key->second.issuer != issuer || key->second.revoked_ns != 0)) continue;
         if (items.size() == limit) return done(api_list(items, items.back()["id"].number()));
         items.push_back(key_json(at.leader, key->second, at.leader.loop.wall_now()));
     }
@@ -344,7 +280,7 @@ void list_tokens(Office& at, const ApiRequest& request, const ApiDone& done) {
 
 static void create_token_for(Office& at,
                              const ApiRequest& request,
-                             const Opened& in,
+                             const KeyDirectory& in,
                              const ApiDone& done) {
     LFS_OR_ANSWER(auth::ClusterKeys* const keys, keys_of(at.here));
     LFS_OR_ANSWER(const std::string named,
@@ -357,24 +293,85 @@ static void create_token_for(Office& at,
     if (joins && key.name.empty()) key.name = fmt::format("join-{}", key.id);
     if (request.arguments["mirror"].flag() && key.name.empty())
         key.name = fmt::format("mirror-{}", key.id);
-    Status status = check_key_name(at.leader, request, key.name);
-    if (status.is_ok()) status = read_export(at.leader.state, request, in, &key);
+    key.issuer = ManagedKeys(at.leader, request).issuer();
+    Status status = check_key_name(request, key.name);
+    if (status.is_ok()) status = read_export(request, in, &key);
     if (status.is_ok()) status = read_bounds(request, key.made_ns, &key);
+    if (status.is_ok() && request.manager != 0)
+        status = limit_to_manager(*at.leader.state.credential(request.manager), &key);
     if (!status.is_ok()) return done(api_error(status));
-    const Json answer = new_token_json(at.leader, *keys, key);
-    save_keys(at, {key}, create_token, request, done, [=] { done({201, answer}); });
+    if (needs_scoped_keys(key) && !at.leader.format().has(Feature::scoped_keys))
+        return done(keys_need_format());
+    if (const wire::CredentialT* other = find_key(at.leader, key.name, key.issuer)) {
+        const bool reuses = request.arguments["reuse"].flag();
+        if (reuses && have_same_rights(*other, key))
+            return done({200, new_token_json(at.leader, *keys, *other, key.made_ns)});
+        return done(
+            api_error(Status(Errc::exist,
+                             fmt::format("{} already has that name{}: choose another, or revoke it",
+                                         name_of(*other),
+                                         reuses ? ", with other rights" : ""))));
+    }
+    if (status = check_room_for_key(at.leader, key.issuer); !status.is_ok())
+        return done(api_error(status));
+    // Two pending keys could otherwise get one name.
+    if (std::exchange(at.is_creating_key, true)) {
+        at.leader.loop.after(
+            kMillisecond, at.leader.guarded([=, &at] { create_token_for(at, request, in, done); }));
+        return;
+    }
+    if (key.issuer != 0 || key.manages || key.s3) key.stored_generation = key.generation;
+    const Json answer = new_token_json(at.leader, *keys, key, key.made_ns);
+    at.leader.passes.save({key}, [=, &at](const Status& saved) {
+        at.is_creating_key = false;
+        if (saved.code() == Errc::conflict) return create_token_for(at, request, in, done);
+        done(saved.is_ok() ? ApiAnswer{201, answer} : api_error(saved));
+    });
 }
 
 void create_token(Office& at, const ApiRequest& request, const ApiDone& done) {
-    const Json name = request.arguments["volume"], path = request.arguments["export"];
-    if (name.is_null()) return create_token_for(at, request, {}, done);
-    if (name.text() == kDefaultVolume) return create_token_for(at, request, {0, {}}, done);
-    LFS_OR_ANSWER(const Volume volume, at.leader.cluster->map().named(name.text()));
-    const ApiRequest find{"GET", "/login/directory", {{"path", path.is_null() ? Json("/") : path}}};
-    ask_volume(at.here, volume, find, at.leader.guarded([=, &at](const ApiAnswer& found) {
-        if (!found.is_ok()) return done(found);
-        create_token_for(at, request, {volume.group, InodeId{found.json["inode"].number()}}, done);
-    }));
+    if (const auto keys = keys_of(at.here); !keys) return done(api_error(keys.status()));
+    const Json path = request.arguments["export"];
+    Json name = request.arguments["volume"];
+    if (name.is_null()) name = Json::unless_empty(volume_of_manager(at.leader, request.manager));
+    ApiRequest find{"GET", "/login/directory", {{"path", path.is_null() ? Json("/") : path}}};
+    find.manager = request.manager;
+    find.address = request.address;
+    const auto create_in = [&](std::optional<uint32_t> group) -> ApiDone {
+        return at.leader.guarded([=, &at](const ApiAnswer& found) {
+            if (!found.is_ok()) return done(found);
+            const InodeId root{found.json["inode"].number()};
+            create_token_for(at, request, {group, root, found.json["snapshot"].number()}, done);
+        });
+    };
+    if (!name.is_null() && name.text() != kDefaultVolume) {
+        LFS_OR_ANSWER(const Volume volume, at.leader.cluster->map().named(name.text()));
+        return ask_volume(at.here, volume, find, create_in(volume.group));
+    }
+    if (const Status may = confine_to_manager(at.leader, &find); !may.is_ok())
+        return done(api_error(may));
+    find_directory(at, find, create_in(name.is_null() ? std::nullopt : std::optional(0U)));
+}
+
+// The caller asks again with `stored` when the token has replaced its stored copy.
+void reissue_token(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(auth::ClusterKeys* const keys, keys_of(at.here));
+    LFS_OR_ANSWER(const uint64_t stored,
+                  request.number("stored", 0, 1, keys->current().generation));
+    const wire::CredentialT* found =
+        find_key(at.leader, request.subject, ManagedKeys(at.leader, request).issuer());
+    if (!found || at.leader.passes.has_ended(found->id)) return done(no_such_key(request));
+    if (Role{found->role} != Role::client) {
+        return done(api_error(400,
+                              "bad_request",
+                              "only a client's key can be reissued",
+                              "lumeofs key renew --key FILE"));
+    }
+    wire::CredentialT key = *found;
+    const bool changes = note_stored(static_cast<uint16_t>(stored), &key);
+    const ApiAnswer answer{200, new_token_json(at.leader, *keys, key, at.leader.loop.wall_now())};
+    if (!changes) return done(answer);
+    save_keys(at, {key}, reissue_token, request, done, [=] { done(answer); });
 }
 
 void extend_token(Office& at, const ApiRequest& request, const ApiDone& done) {
@@ -400,9 +397,7 @@ void extend_token(Office& at, const ApiRequest& request, const ApiDone& done) {
 // The old key stays valid under another name, until its mounts have changed over.
 void replace_token(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(auth::ClusterKeys* const keys, keys_of(at.here));
-    if (!at.leader.format().has(Feature::key_replacement))
-        return done(
-            api_error(409, "conflict", "this needs cluster format 3", "lumeofs upgrade status"));
+    if (!at.leader.format().has(Feature::key_replacement)) return done(keys_need_format());
     LFS_OR_ANSWER(wire::CredentialT old, key_to_continue(at.leader, request.subject));
     const Role role{old.role};
     if (role == Role::join || role == Role::chunkd)
@@ -413,31 +408,36 @@ void replace_token(Office& at, const ApiRequest& request, const ApiDone& done) {
     wire::CredentialT key = new_key(at.leader, request, role);
     key.name = old.name;
     key.replaces = old.id;
-    key.networks = old.networks;
-    if (old.exported) key.exported = std::make_unique<wire::ExportT>(*old.exported);
-    key.max_ops = old.max_ops;
-    key.mirror = old.mirror;
+    copy_rights(old, &key);
+    if (old.stored_generation != 0) key.stored_generation = key.generation;
     if (old.expires_ns != 0) key.expires_ns = key.made_ns + (old.expires_ns - old.made_ns);
     if (const Status read = read_expiry(request, key.made_ns, &key); !read.is_ok())
         return done(api_error(read));
     old.name += ".old";
-    if (find_key(at.leader, old.name)) old.name += fmt::format("-{}", old.id);
-    const Json answer = new_token_json(at.leader, *keys, key);
-    save_keys(at, {old, key}, replace_token, request, done, [=] { done({201, answer}); });
+    if (find_key(at.leader, old.name, old.issuer)) old.name += fmt::format("-{}", old.id);
+    const Json answer = new_token_json(at.leader, *keys, key, key.made_ns);
+    std::vector<wire::CredentialT> rows = {key, old};
+    if (old.manages) {
+        const wire::CredentialT* last = with_successors(at.leader.state, old.id).back();
+        if (last->id != old.id) rows.push_back(*last);
+        rows.back().successor = key.id;
+    }
+    save_keys(at, std::move(rows), replace_token, request, done, [=] { done({201, answer}); });
 }
 
 void revoke_token(Office& at, const ApiRequest& request, const ApiDone& done) {
-    const wire::CredentialT* found = find_key_even_expired(at.leader, request.subject);
-    if (!found) {
-        return done(api_error(
-            404, "not_found", "no valid key is named " + request.subject, "lumeofs token list"));
-    }
+    const wire::CredentialT* found =
+        find_key_even_expired(at.leader, request.subject, ManagedKeys(at.leader, request).issuer());
+    if (!found) return done(no_such_key(request));
     wire::CredentialT key = *found;
     const Nanos now = at.leader.loop.wall_now();
     if (key.revoked_ns == 0) key.revoked_ns = now, key.revoked_by = request.caller;
     save_keys(at, {key}, revoke_token, request, done, [=, &at] {
         at.leader.call_all();
-        end_sessions_of(at, key.id, at.leader.loop.now() + 2 * kElectionTimeoutMax, done);
+        end_sessions_of(at,
+                        key_json(at.leader, key, now),
+                        at.leader.loop.now() + 2 * kElectionTimeoutMax,
+                        done);
     });
 }
 

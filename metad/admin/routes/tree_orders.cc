@@ -42,10 +42,14 @@ void after_logs(Office& at, const std::vector<std::string>& names, const Task& t
 
 void with_path(Office& at, const ApiRequest& request, const ApiDone& done, const Found& then) {
     LFS_OR_ANSWER(const auto names, names_in(request, "path"));
-    after_logs(at, names, [=, &at] {
-        LFS_OR_ANSWER(const InodeId ino, inode_of(at.leader.state, request));
-        then(ino, path_text(names));
-    });
+    after_logs(
+        at,
+        names,
+        [=, &at] {
+            LFS_OR_ANSWER(const InodeId ino, inode_of(at.leader.state, request));
+            then(ino, path_text(names));
+        },
+        request.root);
 }
 
 ApiAnswer refusal(const wire::MetaReplyT& reply, const std::string& what) {

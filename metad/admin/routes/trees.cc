@@ -6,6 +6,7 @@
 #include "common/base/rule_values.h"
 #include "common/base/words.h"
 #include "metad/admin/health/quota_states.h"
+#include "metad/admin/health/storage_classes.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/tree_orders.h"
 #include "metad/jobs/base/paths.h"
@@ -61,10 +62,15 @@ Json policy_json(Office& at, InodeId ino, const std::string& path) {
     for (const auto& [what, chunks] : at.parts.planner.waiting()) {
         if (policy.is_coded()) waiting.push_back({{"chunks", chunks}, {"for", what}});
     }
+    Facts facts;
+    gather_classes(at.parts, &facts);
     return {{"path", path},
+            {"class", Json::unless_empty(policy.hot_class.text())},
+            {"cold_class", Json::unless_empty(policy.cold_class.text())},
+            {"moves", facts.policy_moves.json()},
             {"policy", policy.text()},
             {"inherited", !at.leader.state.rule(ino).policy},
-            {"cold_seconds", policy.is_coded() ? Json(policy.cold / kSecond) : Json()},
+            {"cold_seconds", policy.has_cold_stage() ? Json(policy.cold / kSecond) : Json()},
             {"waiting", waiting}};
 }
 
@@ -224,10 +230,11 @@ void list_quotas(Office& at, const ApiRequest& request, const ApiDone& done) {
         const std::vector<RuleRow> rules =
             ino ? state.quotas_over(state.directory_of(ino))
                 : state.quotas(InodeId{after}, static_cast<uint32_t>(limit));
-        Paths paths(state, kRowsForPaths);
+        Paths paths(state, kRowsForPaths, request.root);
+        std::map<InodeId, bool> inside;
         std::vector<Json> items;
         for (const RuleRow& rule : rules) {
-            if (state.inode(rule.ino))
+            if (state.inode(rule.ino) && state.is_below(rule.ino, request.root, &inside))
                 items.push_back(
                     quota_json(at.leader, rule.ino, {{"path", paths.called(rule.ino)}}));
         }
@@ -327,11 +334,14 @@ void list_snapshots(Office& at, const ApiRequest& request, const ApiDone& done) 
             if (listing->rows.size() == limit) next = listing->rows.back().id;
         }
         listing->then = [=, &at](const std::vector<SnapshotRow>& rows) {
-            Paths paths(at.leader.state, kRowsForPaths);
+            Paths paths(at.leader.state, kRowsForPaths, request.root);
+            std::map<InodeId, bool> inside;
             std::vector<Json> items;
-            for (const SnapshotRow& row : rows)
-                items.push_back(snapshot_json(row, paths.called(row.root)));
-            for (size_t i = 0; i < entries.size(); ++i) items[i].set("entry", entries[i]);
+            for (size_t i = 0; i < rows.size(); ++i) {
+                if (!at.leader.state.is_below(rows[i].root, request.root, &inside)) continue;
+                items.push_back(snapshot_json(rows[i], paths.called(rows[i].root)));
+                if (i < entries.size()) items.back().set("entry", entries[i]);
+            }
             done(api_list(items, next));
         };
         if (at.jobs.rollbacks.json()["state"].text() == "none") return listing->then(listing->rows);

@@ -5,6 +5,7 @@
 #include "common/base/words.h"
 #include "metad/admin/admin_service.h"
 #include "metad/admin/routes.h"
+#include "metad/admin/routes/tree_orders.h"
 #include "metad/namespace/records/nodes.h"
 #include "metad/service/cluster_follower.h"
 
@@ -160,9 +161,11 @@ void take_for_volume(Here& here, const ApiRequest& request, const ApiDone& done)
     const Json& given = request.arguments;
     AdminService* replica = replica_of(here, given["group"].number());
     if (replica == nullptr) return done(not_leader(""));
-    replica->router().answer(
-        {given["method"].text(), given["path"].text(), given["arguments"], given["caller"].text()},
-        done);
+    ApiRequest passed{
+        given["method"].text(), given["path"].text(), given["arguments"], given["caller"].text()};
+    passed.manager = given["manager"].number();
+    passed.address = given["address"].text();
+    replica->router().answer(passed, done);
 }
 
 void ask_own_replica(Here& here, const ApiRequest& request, const ApiDone& done) {
@@ -180,13 +183,15 @@ void ask_own_replica(Here& here, const ApiRequest& request, const ApiDone& done)
 
 // All metads are asked, as the volume may be on its way. Only its leader does anything.
 void ask_volume(Here& here, const Volume& volume, const ApiRequest& request, const ApiDone& done) {
-    const ApiRequest passed{"POST",
-                            "/login/volume",
-                            {{"group", volume.group},
-                             {"method", request.method},
-                             {"path", request.path},
-                             {"arguments", request.arguments},
-                             {"caller", request.caller}}};
+    ApiRequest passed{"POST",
+                      "/login/volume",
+                      {{"group", volume.group},
+                       {"method", request.method},
+                       {"path", request.path},
+                       {"arguments", request.arguments},
+                       {"caller", request.caller}}};
+    if (request.manager != 0)
+        passed.arguments.merge({{"manager", request.manager}, {"address", request.address}});
     auto metads = here.consensus.status().members;
     std::erase_if(metads, [](const auto& one) { return one.silent_for > kElectionTimeoutMin; });
     const auto left = std::make_shared<size_t>(metads.size());
@@ -220,9 +225,17 @@ void pass_to_all_volumes(Office& at, const ApiRequest& request) {
 }
 
 void find_directory(Office& at, const ApiRequest& request, const ApiDone& done) {
-    LFS_OR_ANSWER(const InodeId ino,
-                  directory_at(at.leader.state, request.arguments["path"].text()));
-    done({200, {{"inode", ino.value}}});
+    const Task find = [=, &at] {
+        const std::string path = request.arguments["path"].text();
+        LFS_OR_ANSWER(const ExportRoot found, export_root_at(at.leader.state, request.root, path));
+        // An older leader of group 0 would ignore the snapshot, and export the live directory.
+        if (found.snapshot != 0 && !at.leader.format().has(Feature::scoped_keys))
+            return done(api_error(409, "conflict", "a key for a snapshot needs cluster format 3"));
+        done({200, {{"inode", found.directory.value}, {"snapshot", found.snapshot}}});
+    };
+    if (request.manager == 0) return find();
+    LFS_OR_ANSWER(const auto names, names_in(request, "path"));
+    after_logs(at, names, find, request.root);
 }
 
 }  // namespace lumeofs::metad

@@ -15,13 +15,18 @@ namespace lumeofs::metad {
 
 class Paths {
 public:
-    explicit Paths(FileReads& files, uint32_t rows = 1'000) : files_(files), rows_left_(rows) {}
+    static constexpr uint32_t kUsualRows = 1'000;
+
+    // Paths start at `root`; other inodes have none.
+    explicit Paths(FileReads& files, uint32_t rows = kUsualRows, InodeId root = kRootInode)
+        : files_(files), root_(root), rows_left_(rows) {}
 
     std::string of(InodeId ino);      // "": not found
     std::string called(InodeId ino);  // else "inode 12", which `find -inum` finds
 
 private:
     FileReads& files_;
+    InodeId root_;
     uint32_t rows_left_;
     std::map<InodeId, std::string> paths_;
 };

@@ -8,7 +8,7 @@
 namespace lumeofs::metad {
 
 Reply save_credentials(OpContext& ctx, const wire::ApplyCredentialsT& op) {
-    if (op.rows.size() > kMaxRowsPerCommand) return reply_error(Errc::toobig);
+    if (op.rows.size() + op.forgotten.size() > kMaxRowsPerCommand) return reply_error(Errc::toobig);
     const Credentials& all = ctx.t.credentials.all();
     std::vector<wire::CredentialT> rows;
     for (const auto& encoded : op.rows) {
@@ -23,6 +23,7 @@ Reply save_credentials(OpContext& ctx, const wire::ApplyCredentialsT& op) {
         if (rows[i].node != 0) ctx.t.state.nodes_version = ctx.index;  // its tickets change
         ctx.t.credentials.save(std::move(rows[i]), op.rows[i]->bytes);
     }
+    for (const uint64_t id : op.forgotten) ctx.t.credentials.remove(id);
     return Reply();
 }
 

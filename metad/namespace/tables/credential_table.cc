@@ -8,6 +8,7 @@ namespace lumeofs::metad {
 CredentialTable::CredentialTable(Db& db)
     : all_(db, "SELECT * FROM credential"),
       replace_(db, "INSERT INTO credential VALUES(?1,?2) ON CONFLICT(id) DO UPDATE SET encoded=?2"),
+      remove_(db, "DELETE FROM credential WHERE id=?1"),
       db_(db) {}
 
 const Credentials& CredentialTable::all() {
@@ -26,6 +27,11 @@ void CredentialTable::save(wire::CredentialT row, View encoded) {
     const uint64_t id = row.id;
     replace_.run(id, encoded);
     if (is_loaded_) rows_.insert_or_assign(id, std::move(row));
+}
+
+void CredentialTable::remove(uint64_t id) {
+    remove_.run(id);
+    rows_.erase(id);
 }
 
 AuditTable::AuditTable(Db& db)

@@ -17,11 +17,13 @@ public:
     explicit CredentialTable(Db& db);
     const Credentials& all();
     void save(wire::CredentialT row, View encoded);
+    void remove(uint64_t id);
     void forget() { is_loaded_ = false; }
 
 private:
     Statement all_;
     Statement replace_;
+    Statement remove_;
     const Db& db_;
     Credentials rows_;
     bool is_loaded_ = false;

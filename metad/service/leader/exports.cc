@@ -6,6 +6,7 @@
 
 #include "common/base/words.h"
 #include "common/wire/id_map.h"
+#include "common/wire/views.h"
 #include "metad/namespace/state_machine.h"
 #include "metad/service/leader/export_rules.h"
 #include "metad/service/leader/porter.h"
@@ -14,13 +15,47 @@
 namespace lumeofs::metad {
 namespace {
 
+Status no_directory_at(std::string_view path) {
+    return Status(Errc::noent, fmt::format("there is no directory {} in the file system", path));
+}
+
+std::optional<ExportRoot> subdirectory_of(StateMachine& state,
+                                          const ExportRoot& parent,
+                                          std::string_view name) {
+    if (parent.snapshot == wire::kLiveView) {
+        const std::optional<InodeId> ino = state.resolve(parent.directory, name);
+        if (!ino && name == ".snap") return ExportRoot{parent.directory, wire::kSnapshotsView};
+        if (!ino || state.directory_of(*ino) != *ino) return std::nullopt;
+        return ExportRoot{*ino};
+    }
+    wire::LookupT op;
+    op.parent = parent.directory.value;
+    op.name = name;
+    wire::QueryT query;
+    query.view = parent.snapshot;
+    query.op.Set(std::move(op));
+    const wire::MetaReplyT found = state.query(query);
+    if (found.errc != 0 || !found.attr || !S_ISDIR(found.attr->mode)) return std::nullopt;
+    return ExportRoot{InodeId{found.attr->ino}, found.attr->view};
+}
+
+bool is_export_below(StateMachine& state, const wire::ExportT& exported, InodeId top) {
+    std::map<InodeId, bool> known;
+    const InodeId root{exported.root};
+    if (exported.snapshot == 0) return state.is_below(root, top, &known);
+    const std::vector<SnapshotRow> rows = state.snapshots(exported.snapshot - 1, 1);
+    if (rows.empty() || rows[0].id != exported.snapshot) return true;  // it shows nothing
+    return state.is_below(rows[0].root, top, &known) ||
+           state.was_below(root, top, exported.snapshot);
+}
+
 Status narrow(StateMachine& state, const ExportRule& rule, wire::ExportT* exported) {
     const std::string of = "the export for " + rule.network;
     const Result<InodeId> root = directory_at(state, rule.path);
     if (!root) return root.status().with_context(of);
-    std::map<InodeId, bool> inner, outer;
-    if (!state.is_below(InodeId{exported->root}, *root, &inner)) {
-        if (!state.is_below(*root, InodeId{exported->root}, &outer)) {
+    std::map<InodeId, bool> outer;
+    if (!is_export_below(state, *exported, *root)) {
+        if (exported->snapshot != 0 || !state.is_below(*root, InodeId{exported->root}, &outer)) {
             return Status(Errc::acces,
                           fmt::format("{} gives access to {}, and {} {}",
                                       exported->of,
@@ -67,14 +102,20 @@ Result<uint32_t> group_for(ClusterView& cluster, const Hello& caller, const std:
 }
 
 Result<InodeId> directory_at(StateMachine& state, std::string_view path) {
-    std::optional<InodeId> ino = kRootInode;
-    for (size_t at = 0; ino && (at = path.find_first_not_of('/', at)) != std::string_view::npos;) {
+    LFS_ASSIGN(const ExportRoot found, export_root_at(state, kRootInode, path));
+    if (found.snapshot != 0) return no_directory_at(path);
+    return found.directory;
+}
+
+Result<ExportRoot> export_root_at(StateMachine& state, InodeId top, std::string_view path) {
+    std::optional<ExportRoot> place = ExportRoot{top};
+    for (size_t at = 0; place && (at = path.find_first_not_of('/', at)) != path.npos;) {
         const std::string_view name = path.substr(at, path.find('/', at) - at);
-        ino = state.resolve(*ino, name);
+        place = subdirectory_of(state, *place, name);
         at += name.size();
     }
-    if (ino && path.starts_with('/') && state.directory_of(*ino) == *ino) return *ino;
-    return Status(Errc::noent, fmt::format("there is no directory {} in the file system", path));
+    if (place && path.starts_with('/') && place->snapshot != wire::kSnapshotsView) return *place;
+    return no_directory_at(path);
 }
 
 Result<std::unique_ptr<wire::ExportT>> export_for(StateMachine& state,
@@ -87,8 +128,10 @@ Result<std::unique_ptr<wire::ExportT>> export_for(StateMachine& state,
     exported->path = "/";
     const uint32_t group = state.group();
     const std::string volume = name_of_group(cluster, group);
-    if (const wire::CredentialT* key = cluster.state.credential(caller.login.credential);
-        key && key->exported) {
+    const wire::CredentialT* key = cluster.state.credential(caller.login.credential);
+    if (key && key->gateway)
+        return Status(Errc::acces, name_of(*key) + " is a gateway key, which opens no files");
+    if (key && key->exported) {
         *exported = *key->exported;
         exported->of = name_of(*key);
         const uint32_t opens = exported->group.value_or(exported->path == "/" ? group : 0);
@@ -110,7 +153,8 @@ Result<std::unique_ptr<wire::ExportT>> export_for(StateMachine& state,
         }
         LFS_TRY(narrow(state, *rule, exported.get()));
     }
-    if (exported->root == kRootInode.value && !exported->read_only && !exported->ids)
+    if (exported->root == kRootInode.value && !exported->read_only && !exported->ids &&
+        !exported->no_manage)
         exported.reset();
     return exported;
 }

@@ -20,6 +20,12 @@ class StateMachine;
 
 // The directory at an absolute path. Links are not followed.
 Result<InodeId> directory_at(StateMachine& state, std::string_view path);
+// The same from `top`, where the path may also lead through .snap/NAME.
+struct ExportRoot {
+    InodeId directory;
+    uint64_t snapshot = 0;
+};
+Result<ExportRoot> export_root_at(StateMachine& state, InodeId top, std::string_view path);
 // The group of the volume that a caller names; without a name that of his key.
 Result<uint32_t> group_for(ClusterView& cluster, const Hello& caller, const std::string& volume);
 std::string name_of_group(ClusterView& cluster, uint32_t group);  // for people

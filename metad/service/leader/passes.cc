@@ -8,6 +8,23 @@
 #include "metad/service/leader/porter.h"
 
 namespace lumeofs::metad {
+namespace {
+
+constexpr Nanos kRevokedKeysKept = 30 * kDay;
+constexpr size_t kKeysForgottenAtOnce = 16;
+
+// Only issued keys, which programs create without end. Their tickets have expired.
+std::vector<uint64_t> long_revoked_keys(Leader& leader) {
+    const Nanos long_ago = leader.loop.wall_now() - kRevokedKeysKept;
+    std::vector<uint64_t> ids;
+    for (const auto& [id, key] : leader.state.credentials()) {
+        if (key.issuer != 0 && key.revoked_ns != 0 && key.revoked_ns < long_ago) ids.push_back(id);
+        if (ids.size() == kKeysForgottenAtOnce) break;
+    }
+    return ids;
+}
+
+}  // namespace
 
 void add_ticket(const auth::ClusterKeys& keys,
                 const std::string& address,
@@ -102,7 +119,9 @@ void Passes::seal(const LiveSession& session, wire::MetaReplyT* reply) {
 bool Passes::has_ended(uint64_t credential) const {
     const wire::CredentialT* key =
         credential == 0 ? nullptr : leader_.cluster->state.credential(credential);
-    return key && !check_in_force(*key, leader_.loop.wall_now()).is_ok();
+    if (!key) return false;
+    const Nanos now = leader_.loop.wall_now();
+    return !check_in_force(deciding_key(leader_.cluster->state, *key, now), now).is_ok();
 }
 
 bool Passes::is_limited(uint64_t credential) const {
@@ -125,6 +144,9 @@ bool Passes::may_work(uint64_t credential, uint64_t operations) {
 
 void Passes::save(std::vector<wire::CredentialT> rows, std::function<void(const Status&)> done) {
     wire::ApplyCredentialsT command;
+    // A new row has a higher id than these, so their ids are not used again.
+    if (rows.front().issuer != 0 && rows.front().version == 0)
+        command.forgotten = long_revoked_keys(leader_);
     for (wire::CredentialT& row : rows) {
         ++row.version;
         command.rows.push_back(std::make_unique<wire::EncodedCredentialT>());
@@ -154,10 +176,10 @@ void Passes::note_generation(uint64_t credential, uint16_t generation, const Tas
 }
 
 std::vector<uint64_t> Passes::find_barred() const {
-    const Nanos long_ago = leader_.loop.wall_now() - 2 * auth::kTicketLife;
+    const Nanos now = leader_.loop.wall_now(), long_ago = now - 2 * auth::kTicketLife;
     std::vector<uint64_t> barred;
     for (const auto& [id, key] : leader_.cluster->state.credentials()) {
-        const Nanos end = key.revoked_ns != 0 ? key.revoked_ns : key.expires_ns;
+        const Nanos end = end_of_key(deciding_key(leader_.cluster->state, key, now));
         const bool has_tickets = Role{key.role} != Role::join && end > long_ago;
         const bool is_out = key.node != 0 && leader_.is_removed(NodeId{key.node});
         if (is_out || (has_tickets && has_ended(id))) barred.push_back(id);

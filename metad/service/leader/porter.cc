@@ -38,12 +38,49 @@ std::vector<uint64_t> predecessors_of(ClusterReads& state, uint64_t credential) 
     return found;
 }
 
+uint64_t origin_of(ClusterReads& state, uint64_t credential) {
+    const std::vector<uint64_t> earlier = predecessors_of(state, credential);
+    return earlier.empty() ? credential : earlier.back();
+}
+
 bool have_same_origin(ClusterReads& state, uint64_t one, uint64_t other) {
-    const auto origin = [&state](uint64_t id) {
-        const std::vector<uint64_t> earlier = predecessors_of(state, id);
-        return earlier.empty() ? id : earlier.back();
+    return origin_of(state, one) == origin_of(state, other);
+}
+
+Nanos end_of_key(const wire::CredentialT& key) {
+    return key.revoked_ns != 0 ? key.revoked_ns : key.expires_ns;
+}
+
+std::vector<const wire::CredentialT*> with_successors(ClusterReads& state, uint64_t manager) {
+    std::vector<const wire::CredentialT*> found;
+    for (const wire::CredentialT* key = state.credential(manager); key;
+         key = key->successor > key->id ? state.credential(key->successor) : nullptr)
+        found.push_back(key);
+    return found;
+}
+
+const wire::CredentialT& deciding_key(ClusterReads& state,
+                                      const wire::CredentialT& key,
+                                      Nanos now) {
+    const auto is_over = [now](const wire::CredentialT* one) {
+        return one->revoked_ns != 0 || (one->expires_ns != 0 && one->expires_ns <= now);
     };
-    return origin(one) == origin(other);
+    if (key.issuer == 0 || is_over(&key)) return key;
+    const auto managers = with_successors(state, key.issuer);
+    if (managers.empty() || !std::ranges::all_of(managers, is_over)) return key;
+    return *std::ranges::max(managers, {}, [](const auto* one) { return end_of_key(*one); });
+}
+
+bool needs_reissue(const wire::CredentialT& key, uint16_t current) {
+    return key.stored_generation != 0 && key.stored_generation < current;
+}
+
+bool note_stored(uint16_t generation, wire::CredentialT* key) {
+    const bool was_older = needs_reissue(*key, generation);
+    if (was_older) key->stored_generation = generation;
+    if (key->generation >= generation) return was_older;
+    key->generation = generation;
+    return true;
 }
 
 std::map<std::string, auth::ChunkdKey> chunkd_keys(ClusterReads& state) {
@@ -92,8 +129,12 @@ Porter::~Porter() {
 Status Porter::check(const Hello& caller) {
     const uint64_t id = caller.login.credential;
     if (id == 0) return {};
-    if (const wire::CredentialT* key = state_.credential(id))
-        return check_in_force(*key, loop_.wall_now());
+    if (const wire::CredentialT* key = state_.credential(id)) {
+        const Nanos now = loop_.wall_now();
+        const wire::CredentialT& deciding = deciding_key(state_, *key, now);
+        const Status force = check_in_force(deciding, now);
+        return &deciding == key ? force : force.with_context("the issuer of " + name_of(*key));
+    }
     if (id == auth::kFirstAdmin && state_.credentials().empty()) return {};
     return Status(Errc::acces,
                   fmt::format("unknown key {}. Create one: lumeofs token create. If the metads "

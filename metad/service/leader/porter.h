@@ -16,8 +16,17 @@ namespace lumeofs::metad {
 std::string name_of(const wire::CredentialT& key);  // key 17 ("web")
 // Errc::acces if it is revoked, expired or used up.
 Status check_in_force(const wire::CredentialT& key, Nanos now);
+// The key whose end applies to this one. That is itself, unless all keys of its issuer have ended.
+const wire::CredentialT& deciding_key(ClusterReads& state, const wire::CredentialT& key, Nanos now);
+Nanos end_of_key(const wire::CredentialT& key);  // 0: none
+// A manager key and its later replacements.
+std::vector<const wire::CredentialT*> with_successors(ClusterReads& state, uint64_t manager);
+// Its stored copy, which no mount renews, is older than the current generation.
+bool needs_reissue(const wire::CredentialT& key, uint16_t current);
+bool note_stored(uint16_t generation, wire::CredentialT* key);  // false: the row is unchanged
 // The key that this one replaces, the key that one replaced, and so on.
 std::vector<uint64_t> predecessors_of(ClusterReads& state, uint64_t credential);
+uint64_t origin_of(ClusterReads& state, uint64_t credential);  // the last of those, or itself
 // Such keys have the same rights, so a session may move between them.
 bool have_same_origin(ClusterReads& state, uint64_t one, uint64_t other);
 // Of those that have not been revoked, by their addresses.

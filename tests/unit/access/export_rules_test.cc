@@ -169,6 +169,15 @@ TEST_CASE("export rules: format 2 reports a difference, and gives them to a new 
     CHECK(!c.admits_under(2));
 }
 
+TEST_CASE("scoped keys: format 2 has none, because an older leader would ignore their limits") {
+    const InFormat2 old;
+    Locked c;
+    REQUIRE(c.order({"POST", "/snapshots", {{"path", "/"}, {"name", "s"}}}).is_ok());
+    for (const char* right : {"manage", "no_manage", "s3", "gateway"})
+        CHECK(c.order({"POST", "/tokens", {{"name", "k"}, {right, true}}}).status == 409);
+    CHECK(c.order({"POST", "/tokens", {{"name", "k"}, {"export", "/.snap/s"}}}).status == 409);
+}
+
 TEST_CASE("export rules: a shadowed rule never matches, and a rule that is put always can") {
     const char* networks[] = {"::/0", "10.0.0.0/8", "10.1.0.0/17", "10.1.0.1", "10.1.128.0/17"};
     const char* volumes[] = {"", "default", "v"};

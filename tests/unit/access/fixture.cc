@@ -57,11 +57,12 @@ RpcReply Intruder::call(const std::string& address, Method method, Bytes body, B
 
 ApiAnswer Intruder::api(const std::string& address,
                         const std::string& method,
-                        const std::string& path) {
+                        const std::string& path,
+                        const Json& arguments) {
     wire::AdminRequestT request;
     request.method = method;
     request.path = path;
-    request.arguments = "{}";
+    request.arguments = arguments.compact();
     const RpcReply reply = call(address, Method::admin, wire::encode<wire::AdminRequest>(request));
     if (!reply.status.is_ok()) return api_error(401, "login", reply.status.text());
     const auto head = wire::decode<wire::AdminReply>(reply.body);

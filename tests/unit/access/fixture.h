@@ -34,7 +34,10 @@ public:
 
     // The refusal of the login, or the reply.
     RpcReply call(const std::string& address, Method method, Bytes body, Buffer payload = {});
-    ApiAnswer api(const std::string& address, const std::string& method, const std::string& path);
+    ApiAnswer api(const std::string& address,
+                  const std::string& method,
+                  const std::string& path,
+                  const Json& arguments = Json::object());
     std::string leader() { return cluster_.metads()[cluster_.leader()]; }
     void hang_up();
 

@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "s3/keys/access_keys.h"
+
+#include <algorithm>
+#include <cctype>
+#include <utility>
+
+#include "common/auth/key_file.h"
+#include "common/base/log.h"
+
+namespace lumeofs::s3 {
+namespace {
+
+constexpr size_t kAccessKeyIdMax = 32;
+constexpr size_t kKeyConnectionsMax = 64;
+constexpr uint64_t kIdleRoundsMax = 60;
+
+Status unknown_access_key() {
+    return Status(Errc::acces, "the access key does not exist or is no longer valid");
+}
+
+Result<AccessKey> access_key_in(const Json& item) {
+    LFS_ASSIGN(const auth::Token token, auth::parse_token(item["key"].text()));
+    return AccessKey{token.id, item["name"].text(), item["secret_access_key"].text(), token};
+}
+
+}  // namespace
+
+Status AccessKeys::Turns::take(const std::function<Status()>& attempt) {
+    const uint64_t before = failures_;
+    const std::lock_guard lock(mutex_);
+    if (failures_ != before) return last_failure_;
+    Status status = attempt();
+    if (!status.is_ok() && status.code() != Errc::acces) {
+        last_failure_ = status;
+        ++failures_;
+    }
+    return status;
+}
+
+Result<std::unique_ptr<AccessKeys>> AccessKeys::open(Options options) {
+    const bool has_file = !options.key_file.empty();
+    if (has_file != options.fixed_id.empty() || has_file != options.fixed_secret.empty()) {
+        return Status(Errc::config,
+                      "give either a gateway key file or, for a cluster without authentication, "
+                      "an access key ID and its secret");
+    }
+    std::optional<auth::Token> own;
+    if (has_file) {
+        LFS_ASSIGN(const auth::Tokens tokens,
+                   auth::read_key_file(options.key_file, {Role::client}));
+        own = tokens.front();
+    }
+    return std::make_unique<AccessKeys>(std::move(options), own);
+}
+
+AccessKeys::AccessKeys(Options options, const std::optional<auth::Token>& own)
+    : options_(std::move(options)),
+      own_(own),
+      admin_(std::make_shared<AdminClient>(options_.client.metads, own)) {}
+
+std::shared_ptr<AdminClient> AccessKeys::admin() {
+    const std::lock_guard lock(mutex_);
+    return admin_;
+}
+
+std::optional<AccessKey> AccessKeys::cached(const std::string& access_key_id) {
+    const std::lock_guard lock(mutex_);
+    const auto found = keys_.find(access_key_id);
+    if (found == keys_.end()) return std::nullopt;
+    found->second.was_used = true;
+    return found->second.key;
+}
+
+Result<AccessKey> AccessKeys::fetch(const std::string& access_key_id) {
+    const ApiAnswer answer = admin()->ask_leader({"GET", "/login/s3/" + access_key_id});
+    if (answer.error_code() == "unknown_key") return unknown_access_key();
+    if (!answer.is_ok()) return Status(Errc::unavailable, answer.error_text());
+    return access_key_in(answer.json);
+}
+
+Result<AccessKey> AccessKeys::find(std::string_view access_key_id) {
+    if (options_.key_file.empty()) {
+        if (access_key_id != options_.fixed_id) return unknown_access_key();
+        return AccessKey{0, options_.fixed_id, options_.fixed_secret};
+    }
+    const auto is_plain = [](unsigned char c) { return std::isalnum(c) != 0; };
+    if (access_key_id.empty() || access_key_id.size() > kAccessKeyIdMax ||
+        !std::ranges::all_of(access_key_id, is_plain))
+        return unknown_access_key();
+    const std::string id(access_key_id);
+    std::optional<AccessKey> key = cached(id);
+    const auto look_up = [&]() -> Status {
+        key = cached(id);
+        if (key) return {};
+        LFS_ASSIGN(key, fetch(id));
+        const std::lock_guard lock(mutex_);
+        keys_[id] = {*key};
+        return {};
+    };
+    if (!key) LFS_TRY(lookups_.take(look_up));
+    return *key;
+}
+
+Result<std::vector<AccessKey>> AccessKeys::all() {
+    std::vector<AccessKey> keys;
+    if (options_.key_file.empty()) {
+        keys.push_back(*find(options_.fixed_id));
+        return keys;
+    }
+    for (ApiRequest request{"GET", "/login/s3"};;) {
+        const ApiAnswer page = admin()->ask_leader(request);
+        if (!page.is_ok()) return Status(Errc::unavailable, page.error_text());
+        for (const Json& item : page.json["items"].items()) {
+            LFS_ASSIGN(AccessKey key, access_key_in(item));
+            keys.push_back(std::move(key));
+        }
+        if (page.json["next"].is_null()) return keys;
+        request.arguments.set("after", page.json["next"]);
+    }
+}
+
+std::shared_ptr<AccessKeys::Connection> AccessKeys::connection_of(const AccessKey& key) {
+    std::shared_ptr<Connection> evicted;  // closes after the lock is released
+    const std::lock_guard lock(mutex_);
+    if (!connections_.contains(key.id) && connections_.size() >= kKeyConnectionsMax) {
+        const auto oldest = std::ranges::min_element(
+            connections_, {}, [](const auto& one) { return one.second->last_use; });
+        evicted = std::move(oldest->second);
+        connections_.erase(oldest);
+    }
+    std::shared_ptr<Connection>& connection = connections_[key.id];
+    // A connection renews its key itself, unless it was cut off during the whole rotation.
+    const uint16_t generation = key.token ? key.token->generation : uint16_t{0};
+    if (connection && connection->generation < generation) evicted.swap(connection);
+    if (!connection) {
+        connection = std::make_shared<Connection>();
+        connection->generation = generation;
+    }
+    connection->last_use = ++uses_;
+    connection->idle_rounds = 0;
+    return connection;
+}
+
+Result<std::shared_ptr<client::RemoteFs>> AccessKeys::connect(const AccessKey& key) {
+    const std::shared_ptr<Connection> connection = connection_of(key);
+    const auto start = [&]() -> Status {
+        if (connection->fs) return {};
+        auto fs = std::make_shared<client::RemoteFs>(key.token);
+        if (key.token) fs->act_as(0, 0);  // the export maps root to the key's user
+        fs->renew_key_in_memory();
+        LFS_TRY(fs->connect(options_.client));
+        connection->fs = std::move(fs);
+        return {};
+    };
+    LFS_TRY(connection->turns.take(start));
+    return connection->fs;
+}
+
+// The next request to /login/renew tells the cluster that the file is written.
+Status AccessKeys::renew_own_key(const auth::Token& renewed) {
+    if (renewed == own_) return {};
+    LFS_TRY(auth::rewrite_key_file(options_.key_file, {renewed}));
+    own_ = renewed;
+    auto fresh = std::make_shared<AdminClient>(options_.client.metads, own_);
+    const std::lock_guard lock(mutex_);
+    admin_.swap(fresh);
+    return {};
+}
+
+void AccessKeys::check_cached_keys() {
+    std::vector<std::string> used;
+    {
+        const std::lock_guard lock(mutex_);
+        std::erase_if(keys_, [](const auto& one) { return !one.second.was_used; });
+        for (auto& [id, entry] : keys_) {
+            entry.was_used = false;
+            used.push_back(id);
+        }
+    }
+    for (const std::string& id : used) {
+        const Result<AccessKey> key = fetch(id);
+        if (key.code() == Errc::unavailable) return;
+        const std::lock_guard lock(mutex_);
+        if (key) {
+            keys_[id].key = *key;
+        } else {
+            keys_.erase(id);
+        }
+    }
+}
+
+void AccessKeys::close_idle_connections() {
+    std::vector<std::shared_ptr<Connection>> idle;  // they close after the lock is released
+    const std::lock_guard lock(mutex_);
+    for (auto& [id, connection] : connections_) {
+        if (++connection->idle_rounds > kIdleRoundsMax) idle.push_back(std::move(connection));
+    }
+    std::erase_if(connections_, [](const auto& one) { return !one.second; });
+}
+
+void AccessKeys::maintain() {
+    if (!own_) return;
+    const ApiAnswer answer = admin()->ask_leader({"POST", "/login/renew"}, 0);
+    Status status(Errc::unavailable, answer.error_text());
+    if (answer.is_ok()) {
+        const Result<auth::Token> renewed = auth::parse_token(answer.json["key"].text());
+        status = renewed ? renew_own_key(*renewed) : renewed.status();
+        check_cached_keys();
+    } else if (answer.status != 503) {  // the gateway's own key is refused
+        const std::lock_guard lock(mutex_);
+        keys_.clear();
+    }
+    if (std::exchange(trouble_, std::string(status.text())) != status.text() && !status.is_ok())
+        LFS_LOG(warn, "cannot renew the gateway's key: {}", status.text());
+    close_idle_connections();
+}
+
+}  // namespace lumeofs::s3

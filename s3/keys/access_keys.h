@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+// AccessKeys: from an access key ID to its signing secret, and to a connection under its key.
+//
+// The gateway's own key opens no file. The leader tells it the secrets of the keys that were
+// created with --s3, and they stay in memory. The cluster enforces a revocation on the connection
+// itself; a retired secret is refused after the next maintain(). Blocking; thread-safe.
+#pragma once
+
+#include <atomic>
+#include <map>
+#include <memory>
+#include <mutex>
+
+#include "client/remote/remote_fs.h"
+#include "common/admin/admin_client.h"
+
+namespace lumeofs::s3 {
+
+struct AccessKey {
+    uint64_t id = 0;
+    std::string name, secret;
+    std::optional<auth::Token> token = {};  // none in a cluster without authentication
+};
+
+class AccessKeys {
+public:
+    struct Options {
+        client::ClientOptions client;
+        std::string key_file;
+        // Instead, for a cluster without authentication. Requests run as this process's user.
+        std::string fixed_id, fixed_secret;
+    };
+    // Does not contact the cluster.
+    static Result<std::unique_ptr<AccessKeys>> open(Options options);
+    AccessKeys(Options options, const std::optional<auth::Token>& own);
+
+    // Errc::acces: there is no such key. Errc::unavailable: the cluster does not tell.
+    Result<AccessKey> find(std::string_view access_key_id);
+    Result<std::vector<AccessKey>> all();  // that are valid and may write
+    // Call it only for a request with a valid signature. Errc::acces: the cluster refuses the key.
+    Result<std::shared_ptr<client::RemoteFs>> connect(const AccessKey& key);
+    // Call it every few seconds, from one thread. It renews the key file, checks the cached keys
+    // and closes idle connections.
+    void maintain();
+    std::shared_ptr<AdminClient> admin();
+
+private:
+    // Lets one thread at a time ask the cluster. An outage fails all that waited for that attempt,
+    // so that their timeouts do not add up.
+    class Turns {
+    public:
+        Status take(const std::function<Status()>& attempt);
+
+    private:
+        std::mutex mutex_;
+        std::atomic<uint64_t> failures_ = 0;
+        Status last_failure_;
+    };
+    struct CachedKey {
+        AccessKey key;
+        bool was_used = true;  // since the last check
+    };
+    struct Connection {
+        Turns turns;  // guards `fs`
+        std::shared_ptr<client::RemoteFs> fs;
+        uint16_t generation = 0;
+        uint64_t last_use = 0, idle_rounds = 0;
+    };
+
+    std::optional<AccessKey> cached(const std::string& access_key_id);
+    Result<AccessKey> fetch(const std::string& access_key_id);
+    std::shared_ptr<Connection> connection_of(const AccessKey& key);
+    Status renew_own_key(const auth::Token& renewed);
+    void check_cached_keys();
+    void close_idle_connections();
+
+    const Options options_;
+    std::optional<auth::Token> own_;  // only for maintain(), as is trouble_
+    std::string trouble_;             // as it was logged
+    Turns lookups_;
+    std::mutex mutex_;  // guards the rest; never held while waiting for the cluster
+    std::shared_ptr<AdminClient> admin_;
+    std::map<std::string, CachedKey> keys_;
+    std::map<uint64_t, std::shared_ptr<Connection>> connections_;
+    uint64_t uses_ = 0;
+};
+
+}  // namespace lumeofs::s3
