@@ -94,8 +94,14 @@ std::optional<std::string> path_below(std::string_view top, std::string_view pat
 void Names::start(const std::string& subdir, StatusDone done) {
     resolve({}, root_, subdir, true, 0, [=, this](const Result<Attr>& attr) {
         const wire::ExportT* exported = meta_.exported();
-        if (exported && exported->root != root_.value && attr.code() == Errc::stale) {
-            root_ = InodeId{exported->root};
+        InodeId top = exported ? InodeId{exported->root} : root_;
+        if (exported && exported->snapshot != 0) {
+            top = meta_.views.number({exported->snapshot, top, {}});
+            if (top == root_ && attr.code() == Errc::stale)
+                return done(Status(Errc::noent, "the snapshot of " + exported->of + " is deleted"));
+        }
+        if (exported && top != root_ && attr.code() == Errc::stale) {
+            root_ = top;
             const auto inside =
                 options_.subdir_is_in_export ? subdir : path_below(exported->path, subdir);
             if (inside) return start(*inside, done);
@@ -295,6 +301,22 @@ void Names::rename(const Caller& caller, wire::RenameT op, StatusDone done) {
             // The answer to a repeat does not name the replaced file, which may be open here.
             if (!answer.logged && answer.reply.changed.empty()) inodes_.doubt_all();
             done(answer.status);
+        });
+}
+
+void Names::change_entry(const Caller& caller, wire::ChangeEntryT op, Done<Attr> done) {
+    const bool adds_name = op.action < wire::EntryAction::unlink;
+    if (adds_name && caller.uid != 0 && way_into_view(InodeId{op.parent}, op.name))
+        return done(Errc::perm);  // as in rename()
+    changes_.carry_out(
+        caller, std::move(op), [this, done = std::move(done)](const MetaAnswer& answer) {
+            if (!answer.status.is_ok()) return done(answer.status);
+            for (const auto& attr : answer.reply.changed) {
+                if (attr->nlink == 0) files_.end_linger(InodeId{attr->ino});
+            }
+            inodes_.learn(answer.reply);
+            if (answer.reply.changed.empty()) inodes_.doubt_all();  // as in rename()
+            done(attr_of(answer));
         });
 }
 

@@ -55,6 +55,7 @@ public:
     void link(const Caller& caller, wire::LinkT op, Done<Attr> done);
     void unlink(const Caller& caller, wire::UnlinkT op, StatusDone done);
     void rename(const Caller& caller, wire::RenameT op, StatusDone done);
+    void change_entry(const Caller& caller, wire::ChangeEntryT op, Done<Attr> done);
     HandleId opendir(InodeId ino);
     // `plus`: with attributes where they are known.
     void readdir(const Caller& caller,

@@ -44,6 +44,23 @@ Footprint of_rename(const RenameT& op) {
     return print;
 }
 
+bool removes_entry(const ChangeEntryT& op) {
+    return op.action == EntryAction::unlink || op.action == EntryAction::rmdir;
+}
+
+Footprint of_entry_change(const ChangeEntryT& op) {
+    Footprint print;
+    if (op.action == EntryAction::link) print.inodes.emplace_back(op.source);
+    if (op.guard) print.inodes.emplace_back(op.guard->ino());
+    if (op.action == EntryAction::rename) {
+        print.names.push_back({InodeId{op.from_parent}, op.from_name, After::unknown, false, true});
+        print.takes_all_leases = true;  // the file may come under another quota
+    }
+    print.names.push_back(
+        {InodeId{op.parent}, op.name, removes_entry(op) ? After::absent : After::changed, true});
+    return print;
+}
+
 Footprint of_tree_batch(const TreeBatchT& op) {
     Footprint print;
     for (const auto& step : op.steps) {
@@ -121,6 +138,7 @@ Footprint footprint_of(const MutationOpUnion& op) {
             print.takes_all_leases = true;
             return print;
         case MutationOp::TreeBatch: return of_tree_batch(*op.AsTreeBatch());
+        case MutationOp::ChangeEntry: return of_entry_change(*op.AsChangeEntry());
         case MutationOp::StartTreeJob:
         case MutationOp::CancelTreeJob:
         case MutationOp::RenameSnapshot:
@@ -141,6 +159,10 @@ InodeId attributes_changed_by(const MutationOpUnion& op) {
 bool changes_acl(const MutationOpUnion& op) {
     if (const auto* set = op.AsSetXattr()) return is_acl_name(set->name);
     return op.AsRemoveXattr() && is_acl_name(op.AsRemoveXattr()->name);
+}
+
+bool may_replace(const MutationOpUnion& op) {
+    return op.AsRename() || (op.AsChangeEntry() && !removes_entry(*op.AsChangeEntry()));
 }
 
 bool fits_batch(const MutationOpUnion& op) {
@@ -169,6 +191,8 @@ uint64_t* subject_field(QueryOpUnion& op) {
         case QueryOp::ListXattr: return &op.AsListXattr()->ino;
         case QueryOp::GetLayout: return &op.AsGetLayout()->ino;
         case QueryOp::GetPath: return &op.AsGetPath()->ino;
+        case QueryOp::FindPath: return &op.AsFindPath()->dir;
+        case QueryOp::ReadSorted: return &op.AsReadSorted()->dir;
         case QueryOp::StatFs:
         case QueryOp::GetNodes:
         case QueryOp::AskMirror:

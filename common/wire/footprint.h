@@ -49,6 +49,7 @@ Footprint footprint_of(const MutationOpUnion& op);
 bool fits_batch(const MutationOpUnion& op);
 InodeId attributes_changed_by(const MutationOpUnion& op);  // SetAttr or an xattr change; else 0
 bool changes_acl(const MutationOpUnion& op);  // in a batch, this needs Feature::logged_acls
+bool may_replace(const MutationOpUnion& op);  // it may point an existing name to another inode
 inline bool is_write_back(const MutationOpUnion& op) {
     return op.AsWriteInline() || op.AsAllocate() || op.AsCommitWrite();
 }

@@ -111,7 +111,7 @@ void touch_since(InodeRow& row, int64_t ctime_ns, Nanos now_ns) {
 
 InodeRow drop_name(OpContext& ctx, InodeRow row, const DentryRow& name, FileTime dir_mtime) {
     take_name_from(row, ctx.now_ns);
-    put_in_trash(ctx, row, name, dir_mtime);
+    if (!ctx.bypasses_trash) put_in_trash(ctx, row, name, dir_mtime);
     if (row.nlink > 0) {
         follow_names(ctx.t, row);
         ctx.t.inodes.update(row);
@@ -128,13 +128,17 @@ void add_name(OpContext& ctx, InodeRow& row, InodeRow& dir, const std::string& n
     ctx.t.dentries.insert({dir.ino, name, row.ino, dentry_type(row), ++dir.last_cookie});
     if (row.is_dir()) ++dir.nlink;
     ctx.t.inodes.update(dir);
+    count_name(ctx, row, dir.ino);
+}
+
+void count_name(OpContext& ctx, InodeRow& row, InodeId dir) {
     if (row.nlink == 0) {
         end_orphan(ctx.t, row);
         row.flags &= ~(InodeFlags::kLinkable | InodeFlags::kTrashed);
-        row.parent = dir.ino;
+        row.parent = dir;
     }
     row.nlink += row.is_dir() ? 2u : 1u;
-    if (takes_charge(ctx.t, row, dir.ino)) row.parent = dir.ino;
+    if (takes_charge(ctx.t, row, dir)) row.parent = dir;
     touch(row, ctx.now_ns);
     ctx.t.inodes.update(row);
 }

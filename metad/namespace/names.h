@@ -36,6 +36,8 @@ void touch_since(InodeRow& row, int64_t ctime_ns, Nanos now_ns);
 InodeRow drop_name(OpContext& ctx, InodeRow row, const DentryRow& name, FileTime dir_mtime);
 // One more name, or the first one again. It must be free. Saves both rows.
 void add_name(OpContext& ctx, InodeRow& row, InodeRow& dir, const std::string& name);
+// The part of add_name() that changes and saves the inode.
+void count_name(OpContext& ctx, InodeRow& row, InodeId dir);
 // After a name has gone. The inode stays charged where it was while it has a name there; else
 // to `otherwise`, or to any directory that has one [75 a charge without a name].
 void follow_names(Tables& t, InodeRow& row, InodeId otherwise = {});

@@ -102,10 +102,10 @@ Errc check_growth(OpContext& ctx, const InodeRow& file, uint64_t size, const Ino
                      file.nlink != 0 ? source : InodeRow());
 }
 
-Errc check_first_name(OpContext& ctx, const InodeRow& row, InodeId dir) {
+Errc check_first_name(OpContext& ctx, const InodeRow& row, InodeId dir, const Sums& freed) {
     std::vector<RuleRow> rules = ctx.t.rules.quotas_over(dir);
     add_owner_quotas(ctx.t, row, &rules);
-    return check_all(ctx, rules, TreeTable::own(row), row);
+    return check_all(ctx, rules, TreeTable::own(row) + -freed, row);
 }
 
 bool loans_obstruct_names(Tables& t, const InodeRow& row, InodeId dir, uint64_t count) {

@@ -24,8 +24,8 @@ namespace lumeofs::metad {
 Errc check_quota(OpContext& ctx, InodeId dir, const Sums& more, InodeId from = {});
 // Checks all quotas of the file. `source` is the file whose chunks it takes, if any.
 Errc check_growth(OpContext& ctx, const InodeRow& file, uint64_t size, const InodeRow& source = {});
-// An orphan or a trashed inode is to get a name in `dir`.
-Errc check_first_name(OpContext& ctx, const InodeRow& row, InodeId dir);
+// An orphan or a trashed inode is to get a name in `dir`. `freed` leaves the same quotas.
+Errc check_first_name(OpContext& ctx, const InodeRow& row, InodeId dir, const Sums& freed = {});
 // Loans must be recalled before `count` such inodes get a name there.
 bool loans_obstruct_names(Tables& t, const InodeRow& row, InodeId dir, uint64_t count);
 // Errc::dquot if `more` does not fit into the quotas of the inode's user and group.

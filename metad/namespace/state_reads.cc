@@ -24,6 +24,8 @@ Reply answer(const Moment& at, const wire::QueryT& query) {
         case wire::QueryOp::GetAttr: return get_attr(at, caller, *op.AsGetAttr());
         case wire::QueryOp::ReadLink: return read_link(at, *op.AsReadLink());
         case wire::QueryOp::ReadDir: return read_dir(at, caller, *op.AsReadDir());
+        case wire::QueryOp::FindPath: return find_path(at, caller, *op.AsFindPath());
+        case wire::QueryOp::ReadSorted: return read_sorted(at, caller, *op.AsReadSorted());
         case wire::QueryOp::GetXattr: return get_xattr(at, caller, *op.AsGetXattr());
         case wire::QueryOp::ListXattr: return list_xattr(at, caller, *op.AsListXattr());
         case wire::QueryOp::StatFs: return stat_fs(t, InodeId{op.AsStatFs()->ino});
@@ -275,6 +277,9 @@ std::optional<wire::Holdings> ChunkReads::holdings(NodeId node,
                                                    ChunkId end,
                                                    uint32_t count) {
     return tables().chunks.holdings(node, after, end, std::min(count, wire::kCopiesPerSum));
+}
+std::optional<wire::RangeDigest> ChunkReads::range_digest(NodeId node, ChunkId after, ChunkId end) {
+    return tables().holdings.digest(node, after, end);
 }
 std::vector<ChunkRow> ChunkReads::relatives(const ChunkRow& row, uint32_t per_side) {
     std::vector<ChunkRow> found = tables().chunks.relatives(row, per_side);

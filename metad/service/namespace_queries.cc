@@ -34,6 +34,17 @@ struct NamespaceService::Asked {
     }
 };
 
+// The inodes of the path. A missing name ends the list with inode 0.
+static std::vector<InodeId> inodes_along(StateMachine& state, const wire::FindPathT& op) {
+    std::vector<InodeId> inodes{InodeId{op.dir}};
+    for (size_t start = 0; start <= op.path.size() && inodes.back();) {
+        const std::string name = op.path.substr(start, op.path.find('/', start) - start);
+        inodes.push_back(state.resolve(inodes.back(), name).value_or(InodeId{}));
+        start += name.size() + 1;
+    }
+    return inodes;
+}
+
 void NamespaceService::handle_query(const RpcPeer& peer, const RpcRequest& request) {
     auto message = wire::decode<wire::Query>(request.body);
     if (!message) {
@@ -67,12 +78,15 @@ InodeId NamespaceService::target_of(const wire::QueryT& query) {
             const auto ino = leader_.state.resolve(InodeId{op.parent}, op.name);
             return ino ? *ino : InodeId{};
         }
+        case wire::QueryOp::FindPath:
+            return inodes_along(leader_.state, *query.op.AsFindPath()).back();
         case wire::QueryOp::GetAttr: return InodeId{query.op.AsGetAttr()->ino};
         case wire::QueryOp::GetLayout: return InodeId{query.op.AsGetLayout()->ino};
         case wire::QueryOp::GetXattr:  // the ACL shows a mode that the writer may have buffered
             return InodeId{query.op.AsGetXattr()->name == kAclName ? query.op.AsGetXattr()->ino
                                                                    : 0};
         case wire::QueryOp::ReadDir:  // leaves the attributes of such inodes out
+        case wire::QueryOp::ReadSorted:
         case wire::QueryOp::ReadLink:
         case wire::QueryOp::ListXattr:
         case wire::QueryOp::StatFs:
@@ -112,7 +126,7 @@ void NamespaceService::query(const std::shared_ptr<Asked>& asked) {
             answer_query(*asked, shown);
         }
     });
-    if (asked->query.op.AsGetLayout() == nullptr) {
+    if (!asked->query.op.AsGetLayout() && !asked->query.op.AsFindPath()) {
         return leader_.leases.look(session, target, leader_.loop.now(), go_on);
     }
     leader_.leases.claim(
@@ -132,8 +146,9 @@ bool NamespaceService::read_rows(const std::shared_ptr<Asked>& asked) {
     if (leader_.state.try_read(read, leader_.guarded([this, asked] { this->query(asked); })))
         return true;
     // A slow listing ends with the entries that are loaded, well before its client times out.
-    auto* list = query.op.AsReadDir();
-    if (list && leader_.loop.now() - asked->trace.began > kSecond) list->max_bytes /= 2;
+    if (leader_.loop.now() - asked->trace.began <= kSecond) return false;
+    if (auto* list = query.op.AsReadDir()) list->max_bytes /= 2;
+    if (auto* sorted = query.op.AsReadSorted()) sorted->limit /= 2;
     return false;
 }
 
@@ -177,6 +192,9 @@ bool NamespaceService::waits_for_logs(const std::shared_ptr<Asked>& asked, Inode
     if (const auto* lookup = asked->query.op.AsLookup()) {
         const auto dir = lookup->name == ".." ? leader_.state.inode(subject) : std::nullopt;
         if (dir || target) inodes.push_back(dir ? InodeId{dir->parent} : target);
+    } else if (const auto* path = asked->query.op.AsFindPath()) {
+        inodes = inodes_along(leader_.state, *path);
+        std::erase(inodes, InodeId{});
     }
     const SessionId session{asked->query.session};
     leader_.requests->mark(asked->trace, &TimeParts::queue);
@@ -262,8 +280,13 @@ void NamespaceService::send(const Asked& asked, wire::MetaReplyT reply) {
 
 // The room of the chunkds, at the cost of the inode's policy. A quota may leave less.
 void NamespaceService::add_room(InodeId ino, wire::StatFsInfoT* info) const {
-    const auto [total, used, free] = cluster_space(leader_, leader_.state.policy_of(ino), false);
-    info->trash_bytes = std::min(used, leader_.state.in_trash().bytes);
+    const Policy policy = leader_.state.policy_of(ino);
+    const ClusterSpace all = cluster_space(leader_, policy, false);
+    const auto [total, used, free] = final_class_space(leader_, policy).value_or(all);
+    // Like the trash, other classes give a writer more room than df shows.
+    const uint64_t most = info->total_bytes == 0 ? all.free : std::min(all.free, info->free_bytes);
+    info->trash_bytes =
+        std::min(all.used, leader_.state.in_trash().bytes) + most - std::min(most, free);
     if (info->total_bytes == 0) {
         info->total_bytes = total;
         info->free_bytes = free;
@@ -348,6 +371,11 @@ void NamespaceService::keep_answer(const wire::QueryT& query, wire::MetaReplyT* 
             reply->kept.push_back(permissions.value);
     } else if (const auto* list = query.op.AsReadDir(); list && found && reply->attr) {
         answer_listing(*session, *list, reply);
+    } else if (query.op.AsReadSorted()) {
+        for (const auto& entry : reply->entries) {
+            if (leader_.leases.written_by_other(session->id, InodeId{entry->ino}))
+                entry->attr.reset();
+        }
     }
     reply->read_lease_limit = static_cast<uint32_t>(leader_.readers.limit(session->id));
     if (!reply->kept.empty()) reply->grant_number = ++session->grants;

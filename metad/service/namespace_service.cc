@@ -12,6 +12,7 @@
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
 #include "metad/namespace/records/write_fence.h"
+#include "metad/service/leader/policy_check.h"
 #include "metad/service/leader/preload.h"
 #include "metad/service/mirror_service.h"
 #include "metad/service/namespace_mutation.h"
@@ -205,9 +206,9 @@ MutationPhase NamespaceService::admit(const RunningPtr& run) {
     }
     if (const Status no = ExportGuard(leader_, run->session).check(mutation.op); !no.is_ok())
         return run->refuse(no);
-    if (!leader_.consensus.has_room() && leader_.state.needs_room(mutation)) {
+    if (Status no = check_policy_classes(leader_, mutation); !no.is_ok()) return run->refuse(no);
+    if (!leader_.consensus.has_room() && leader_.state.needs_room(mutation))
         return run->refuse(Status(Errc::nospc, "the metadata disks are full"));
-    }
     if (const auto* make = mutation.op.AsMake(); make && make->recovery) {
         register_recovery_directory(leader_, &run->mutation, [this, run](const Status& status) {
             advance(run, status.is_ok() ? Phase::restart : run->refuse(status));
@@ -220,9 +221,8 @@ MutationPhase NamespaceService::admit(const RunningPtr& run) {
     if (leased && !run->replays && !leader_.leases.permits(run->session, leased, mutation.op)) {
         return run->refuse(Status(Errc::recall, "take the write lease first"));
     }
-    if (++run->attempts > 100) {
+    if (++run->attempts > 100)
         return run->refuse(Status(Errc::unavailable, "the names keep changing; try again"));
-    }
     if (const auto* set = mutation.op.AsSetAttr();
         set && (set->valid & static_cast<uint32_t>(wire::SetAttrBits::size)) != 0) {
         const auto decided = [this, run](const Status& verdict) {
@@ -354,7 +354,7 @@ MutationPhase NamespaceService::propose_single(const RunningPtr& run) {
         // a Make on its way finds is open before we hear of it.
         const auto attr = leader_.state.inode(victim);
         const bool file = attr && (S_ISREG(attr->mode) || S_ISLNK(attr->mode));
-        const bool wanted = file && (run->mutation.op.AsRename() != nullptr || opening_ > 0);
+        const bool wanted = file && (wire::may_replace(run->mutation.op) || opening_ > 0);
         if (wanted || leader_.leases.is_open(victim)) command.openers.push_back(victim.value);
         sessions_.orphans().add_holds(victim, &command.holds);
     }
@@ -433,7 +433,7 @@ void NamespaceService::notify_single(const RunningPtr& run) {
         sessions_.news().tell(run->mutation, run->directories, [=, before = parent_version()] {
             go_on(before && before == parent_version());
         });
-    if (!waits) go_on(true);
+    if (!waits) go_on(!run->mutation.op.AsChangeEntry());  // its callers cache nothing
     if (run->may_cut) cut_();
 }
 

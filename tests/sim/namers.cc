@@ -439,6 +439,7 @@ struct Namers::Host {
     Writer writer;
     Watcher watcher;
     Nester nester;
+    std::unique_ptr<Swapper> swapper;
 };
 
 Namers::Namers(Cluster& cluster, const Shared& shared, uint64_t seed)
@@ -477,8 +478,13 @@ void Namers::tick() {
         if (hosts_[i] && !hosts_[i]->lives()) hosts_[i].reset();
         if (!hosts_[i] && client.loop && client.started)
             hosts_[i] = std::make_unique<Host>(*this, i);
-        if (hosts_[i] && finishing_) hosts_[i]->nester.finish();
-        if (hosts_[i]) look_into(hosts_[i]->kernel, i);
+        if (!hosts_[i]) continue;
+        Host& host = *hosts_[i];
+        if (shared_.launchers && !host.swapper)
+            host.swapper = std::make_unique<Swapper>(cluster_, i, Prng(random_.next()), swaps_);
+        if (finishing_) host.nester.finish();
+        if (finishing_ && host.swapper) host.swapper->finish();
+        look_into(host.kernel, i);
     }
 }
 
@@ -515,6 +521,8 @@ std::string Namers::unfinished() const {
             text += fmt::format("writer {}: {}; ", i, hosts_[i]->writer.doing);
         if (hosts_[i] && hosts_[i]->nester.doing)
             text += fmt::format("nester {}: {}; ", i, hosts_[i]->nester.doing);
+        if (hosts_[i] && hosts_[i]->swapper && hosts_[i]->swapper->doing)
+            text += fmt::format("swapper {}: {}; ", i, hosts_[i]->swapper->doing);
     }
     return text;
 }

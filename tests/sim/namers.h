@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "tests/sim/name_history.h"
+#include "tests/sim/swapper.h"
 #include "tests/sim/workload.h"
 
 namespace lumeofs::sim {
@@ -50,6 +51,7 @@ private:
     bool finishing_ = false;
     std::vector<InodeId> directories_;
     std::set<InodeId> made_;
+    SwapBook swaps_;
     std::vector<std::shared_ptr<NameHistory>> histories_;
     std::vector<std::unique_ptr<Host>> hosts_;
 };

@@ -51,6 +51,7 @@ constexpr PlantedBug kPlanted[] = {
     {"metad.writer_beside_readers", 0, 1, "only-namers,-all"},
     {"client.directory_recall_unheard", 0, 1, "only-namers,-all"},
     {"metad.covered_is_cached", 0, 1, "only-namers,-all"},
+    {"ns.conditions_ignored", 0, 1, "deployers,only-namers,-all"},
     {"ns.range_given_twice", 0, 1, "only-namers,-all"},
     {"ns.batch_times_forgotten", 0, 2, "only-namers,pause-leader,-all"},
     // Sharing between hosts.

@@ -46,23 +46,6 @@ Reply answer_existing(OpContext& ctx, const wire::MakeT& op, const DentryRow& de
     return reply;
 }
 
-InodeRow new_inode(OpContext& ctx, const wire::MakeT& op, const InodeRow& parent) {
-    const InodeId ino = ctx.logged ? InodeId{ctx.logged->ino} : ctx.t.state.next_inode();
-    const Birth birth{ino, op.mode, op.rdev, ctx.caller.uid, ctx.caller.gid, op.target.size()};
-    InodeRow row = born_in(parent, birth, ctx.now_ns);
-    if (!row.is_dir() && (row.mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP) &&
-        !keeps_setgid(ctx.caller, row.gid)) {
-        row.mode &= ~static_cast<uint32_t>(S_ISGID);
-    }
-    row.is_inline = row.is_regular();
-    if (op.data_pending && row.is_regular()) row.flags |= InodeFlags::kDataPending;
-    row.taken = ctx.index;  // nobody had it before
-    row.parent = parent.ino;
-    if (!row.is_symlink()) inherit_acl(ctx, parent, row);
-    ++ctx.t.state.totals.inodes;
-    return row;
-}
-
 InodeRow add_named(OpContext& ctx, const wire::MakeT& op, InodeRow& parent) {
     const InodeRow row = new_inode(ctx, op, parent);
     ctx.t.inodes.insert(row);
@@ -87,6 +70,23 @@ Reply make_nameless(OpContext& ctx, const wire::MakeT& op, const InodeRow& paren
 }
 
 }  // namespace
+
+InodeRow new_inode(OpContext& ctx, const wire::MakeT& op, const InodeRow& parent) {
+    const InodeId ino = ctx.logged ? InodeId{ctx.logged->ino} : ctx.t.state.next_inode();
+    const Birth birth{ino, op.mode, op.rdev, ctx.caller.uid, ctx.caller.gid, op.target.size()};
+    InodeRow row = born_in(parent, birth, ctx.now_ns);
+    if (!row.is_dir() && (row.mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP) &&
+        !keeps_setgid(ctx.caller, row.gid)) {
+        row.mode &= ~static_cast<uint32_t>(S_ISGID);
+    }
+    row.is_inline = row.is_regular();
+    if (op.data_pending && row.is_regular()) row.flags |= InodeFlags::kDataPending;
+    row.taken = ctx.index;  // nobody had it before
+    row.parent = parent.ino;
+    if (!row.is_symlink()) inherit_acl(ctx, parent, row);
+    ++ctx.t.state.totals.inodes;
+    return row;
+}
 
 static Reply make(OpContext& ctx, const wire::MakeT& op) {
     InodeRow parent;

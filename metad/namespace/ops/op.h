@@ -29,11 +29,15 @@ struct OpContext {
     // Rows changed by this command so far.
     uint64_t rows_used() const { return t.changes() - changes_at_start; }
     uint64_t changes_at_start = 0;
+    bool bypasses_trash = false;
 };
 
 using Reply = wire::MetaReplyT;
 
 // --- parts of mutations that others use
+// Numbers and counts a new inode, and stores its ACLs. The caller inserts the row.
+InodeRow new_inode(OpContext& ctx, const wire::MakeT& op, const InodeRow& parent);
+uint64_t content_stamp(const InodeRow& row);  // common/wire/label.h
 // The device 0:0 that a rename leaves at the old name. The caller saves `parent`.
 void make_whiteout(OpContext& ctx, InodeRow& parent, const std::string& name);
 // A new inode gets the default ACL of its directory; without one the umask counts [58 umask against
@@ -96,6 +100,8 @@ Reply lookup(const Moment& at, const wire::CallerT& caller, const wire::LookupT&
 Reply get_attr(const Moment& at, const wire::CallerT& caller, const wire::GetAttrT& op);
 Reply read_link(const Moment& at, const wire::ReadLinkT& op);
 Reply read_dir(const Moment& at, const wire::CallerT& caller, const wire::ReadDirT& op);
+Reply find_path(const Moment& at, const wire::CallerT& caller, const wire::FindPathT& op);
+Reply read_sorted(const Moment& at, const wire::CallerT& caller, const wire::ReadSortedT& op);
 Reply get_xattr(const Moment& at, const wire::CallerT& caller, const wire::GetXattrT& op);
 Reply list_xattr(const Moment& at, const wire::CallerT& caller, const wire::ListXattrT& op);
 Reply stat_fs(Tables& t, InodeId ino);

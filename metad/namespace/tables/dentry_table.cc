@@ -10,8 +10,9 @@ static RecentRows<DentryRow>::Key dentry_key(InodeId parent, std::string_view na
     return {parent.value, static_cast<uint32_t>(checksum_seeded(as_view(name), 0))};
 }
 
-DentryTable::DentryTable(Db& db, History& history)
-    : history_(history),
+DentryTable::DentryTable(Db& db, ChangeNotes& notes, History& history)
+    : notes_(notes),
+      history_(history),
       select_(db, "SELECT parent, name, ino, type, cookie FROM dentry WHERE parent=?1 AND name=?2"),
       insert_(db, "INSERT INTO dentry VALUES(?1,?2,?3,?4,?5,?6)"),
       update_(db, "UPDATE dentry SET ino=?3, type=?4, born=?5 WHERE parent=?1 AND name=?2"),
@@ -27,6 +28,9 @@ DentryTable::DentryTable(Db& db, History& history)
                  "SELECT d.parent, d.name, d.ino, d.type, d.cookie, i.* FROM dentry d"
                  " JOIN inode i ON i.ino=d.ino WHERE d.parent=?1 AND d.cookie>?2"
                  " ORDER BY d.cookie LIMIT ?3"),
+      by_name_(db,
+               "SELECT parent, name, ino, type, cookie FROM dentry WHERE parent=?1 AND name>=?2"
+               " ORDER BY name"),
       touch_inode_(db, "SELECT 1 FROM inode WHERE ino=?1"),
       db_(db),
       recent_(db) {}
@@ -57,6 +61,7 @@ void DentryTable::insert(const DentryRow& row) {
     insert_.run(row.parent, row.name, row.ino, row.type, row.cookie, history_.stamp());
 }
 void DentryTable::update(const DentryRow& row) {
+    notes_.inodes.emplace_back(row.ino, row.parent);  // a walk may have passed this cookie
     recent_.forget(dentry_key(row.parent, row.name));
     history_.keep_dentry(row.parent, row.name);
     update_.run(row.parent, row.name, row.ino, row.type, history_.stamp());

@@ -33,7 +33,7 @@ public:
         " WITHOUT ROWID;"
         "CREATE UNIQUE INDEX dentry_cookie ON dentry(parent, cookie)";
     static constexpr const char* kCreateByInode = "CREATE INDEX dentry_ino ON dentry(ino)";
-    DentryTable(Db& db, History& history);
+    DentryTable(Db& db, ChangeNotes& notes, History& history);
     std::optional<DentryRow> load(InodeId parent, std::string_view name);
     void insert(const DentryRow& row);
     // Points an existing name to another inode; the cookie stays.
@@ -49,9 +49,14 @@ public:
     };
     // Ascending by cookie. With `plus` the inodes too.
     std::vector<Entry> page(InodeId parent, uint64_t after_cookie, uint32_t limit, bool plus);
+    // Ascending by name, starting with `from`.
+    Statement::Cursor by_name(InodeId parent, const std::string& from) {
+        return by_name_.start(parent, from);
+    }
     static DentryRow read(const Statement::Cursor& cursor);  // from its first five columns
 
 private:
+    ChangeNotes& notes_;
     History& history_;
     Statement select_;
     Statement insert_;
@@ -61,6 +66,7 @@ private:
     Statement place_;
     Statement page_;
     Statement page_plus_;
+    Statement by_name_;
     Statement touch_inode_;
     const Db& db_;
     RecentRows<DentryRow> recent_;  // by a hash of the name; inode 0: there is no such name

@@ -16,6 +16,10 @@ PastStatements::PastStatements(Db& db)
            LFS_PAST("parent, name, ino, type, cookie",
                     "dentry",
                     "parent=?1 AND cookie>?3 AND cookie<=?4") " ORDER BY cookie LIMIT ?5"),
+      by_name(db,
+              LFS_PAST("parent, name, ino, type, cookie",
+                       "dentry",
+                       "parent=?1 AND name>=?3") " ORDER BY name"),
       xattr(db, LFS_PAST("value", "xattr", "ino=?1 AND name=?3")),
       xattr_names(db, LFS_PAST("name", "xattr", "ino=?1") " ORDER BY name LIMIT ?3"),
       inline_data(db, LFS_PAST("data", "inline_data", "ino=?1")),
@@ -73,6 +77,11 @@ std::vector<DentryTable::Entry> Moment::page(const InodeRow& dir,
         found.push_back({name, plus ? inode(name.ino) : std::nullopt});
     }
     return found;
+}
+
+Statement::Cursor Moment::by_name(InodeId dir, const std::string& from) const {
+    if (is_past()) return t_.past.by_name.start(dir, view_, from);
+    return t_.dentries.by_name(is_live() ? dir : InodeId{}, from);
 }
 
 std::optional<Bytes> Moment::xattr(InodeId ino, std::string_view name) const {

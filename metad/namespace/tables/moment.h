@@ -22,6 +22,7 @@ struct PastStatements {
     explicit PastStatements(Db& db);
     Statement dentry;
     Statement page;
+    Statement by_name;
     Statement xattr;
     Statement xattr_names;
     Statement inline_data;
@@ -48,6 +49,8 @@ public:
                                          uint64_t after_cookie,
                                          uint32_t limit,
                                          bool plus) const;
+    // As DentryTable::by_name().
+    Statement::Cursor by_name(InodeId dir, const std::string& from) const;
     std::optional<Bytes> xattr(InodeId ino, std::string_view name) const;
     std::vector<std::string> xattr_names(InodeId ino, uint32_t limit) const;
     Bytes inline_data(InodeId ino) const;

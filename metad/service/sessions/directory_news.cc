@@ -25,6 +25,7 @@ bool moves(const wire::MutationT& mutation) {
 
 bool may_remove_directory(const wire::MutationOpUnion& op) {
     if (const auto* unlink = op.AsUnlink()) return unlink->directory;
+    if (const auto* entry = op.AsChangeEntry()) return entry->action == wire::EntryAction::rmdir;
     const auto* batch = op.AsTreeBatch();
     return batch && !batch->steps.empty() &&
            batch->steps.front()->action == wire::TreeAction::remove;

@@ -43,6 +43,13 @@ bool is_out_of_reach(const std::optional<wire::AttrT>& file, const wire::IdMap& 
            ((set_ids & S_ISGID) != 0 && !wire::may_be(ids, file->gid, true));
 }
 
+bool is_management(const wire::MutationOpUnion& op) {
+    if (const auto* set = op.AsSetXattr()) return set->name.starts_with(kVirtualPrefix);
+    if (const auto* remove = op.AsRemoveXattr()) return remove->name.starts_with(kVirtualPrefix);
+    return op.AsMakeSnapshot() || op.AsRemoveSnapshot() || op.AsRenameSnapshot() ||
+           op.AsRestore() || op.AsPurge();
+}
+
 // Those that it names, beside its footprint.
 std::vector<InodeId> inodes_of(const wire::MutationOpUnion& op) {
     const wire::Footprint print = wire::footprint_of(op);
@@ -75,6 +82,7 @@ Status ExportGuard::check_inside(InodeId ino, uint64_t view) {
     const InodeId root{export_->root};
     StateMachine& state = leader_.state;
     if (view == wire::kControlView && ino.value != wire::Control::kTrash) return {};
+    if (export_->snapshot != 0 && view != export_->snapshot) return outside();
     if (view > wire::kSnapshotsView) return root == kRootInode && !ids_ ? Status() : outside();
     if (root == kRootInode) return {};
     if (wire::is_snapshot(view)) return state.was_below(ino, root, view) ? Status() : outside();
@@ -141,6 +149,8 @@ Status ExportGuard::check(const wire::MutationOpUnion& op) {
     if (!op.AsMirrorStep() && is_fenced()) return behind_fence();
     if (!export_) return {};
     if (export_->read_only) return read_only();
+    if (export_->no_manage && is_management(op))
+        return Status(Errc::perm, "the key allows file access, but no management");
     if (op.AsRestore() || op.AsPurge()) return check_inside({}, wire::kTrashedView);
     if (const auto* clone = op.AsClone()) {
         LFS_TRY(check_inside(InodeId{clone->from}, clone->snapshot));
@@ -281,7 +291,9 @@ void ExportGuard::add_xattrs(wire::MetaReplyT* reply) const {
     };
     add(reply->attr);
     for (const auto& attr : reply->changed) add(attr);
-    for (const auto& entry : reply->entries) add(entry->attr);
+    for (const auto& entry : reply->entries) {
+        if (!entry->details) add(entry->attr);  // the others are not cached
+    }
 }
 
 void dress(Leader& leader, SessionId id, wire::MetaReplyT* reply) {

@@ -16,6 +16,10 @@ constexpr Nanos kLookAgainSoon = 100 * kMillisecond;
 
 // It may bring an inode below another directory.
 bool is_move(const wire::MutationOpUnion& op) {
+    if (const auto* entry = op.AsChangeEntry()) {
+        return entry->action == wire::EntryAction::link ||
+               entry->action == wire::EntryAction::rename;
+    }
     const auto* rename = op.AsRename();
     return op.AsLink() || op.AsRestore() || (rename && rename->parent != rename->new_parent);
 }
