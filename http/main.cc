@@ -18,7 +18,7 @@
 #include "common/config/command_line.h"
 #include "common/env/daemon.h"
 #include "http/certificate_watch.h"
-#include "http/server.h"
+#include "http/front.h"
 
 using namespace lumeofs;
 
@@ -43,14 +43,17 @@ bool is_on_loopback(int socket) {
 }
 
 // The first socket has the daemon's address, the last may be on loopback.
-bool serve_all(http::Server& server, int sockets, const std::optional<auth::Certificate>& tls) {
+bool serve_all(http::Server& server,
+               http::Forward& forward,
+               int sockets,
+               const std::optional<auth::Certificate>& tls) {
     for (int i = 1; i <= sockets; ++i) {
         const bool is_sealed = tls && (i == 1 || !is_on_loopback(STDERR_FILENO + i));
         if (server.serve(STDERR_FILENO + i, is_sealed ? &*tls : nullptr)) continue;
         if (is_sealed) LFS_LOG(error, "the certificate is not used: GnuTLS rejects it or its key");
         return false;
     }
-    server.forward.is_sealed = tls.has_value();
+    forward.is_sealed = tls.has_value();
     // This fails under a daemon of release 0.2.0, which passes a pipe and expects nothing.
     const Nanos expiry = tls ? auth::expiry_of(*tls) : 0;
     send(STDIN_FILENO, &expiry, sizeof expiry, MSG_DONTWAIT);
@@ -87,19 +90,26 @@ int main(int argc, char** argv) {
     if (key || is_configured) auth::forbid_cores();
     http::Forward forward(daemon, key ? std::optional(*key) : std::nullopt, !is_metad);
     http::Files files(daemon, forward);
-    http::Server server{forward, is_metad ? &files : nullptr, {host_name(), host_of(daemon)}};
+    http::Server server{
+        http::Front{forward, is_metad ? &files : nullptr, {host_name(), host_of(daemon)}},
+        {.connections = 256,
+         .connections_per_address = 32,
+         .buffer_bytes = 64 * 1024,
+         .lingers = false,
+         .headers = {{"X-Content-Type-Options", "nosniff"},
+                     {"Content-Security-Policy", "default-src 'self'"}}}};
     const std::string usual = key && !is_loopback(daemon) ? auth::kHostCertificateFile : "";
     http::CertificateWatch watch(
         given.value_or("CERTIFICATE", usual), given.value_or("KEY", usual), is_configured);
     if (!watch.has_changed() && is_configured) return kExitFailure;
     // Without HTTPS, other hosts are refused, but this one is still served.
-    if (!serve_all(server, sockets, watch.current()) &&
-        (is_configured || !serve_all(server, sockets, std::nullopt)))
+    if (!serve_all(server, forward, sockets, watch.current()) &&
+        (is_configured || !serve_all(server, forward, sockets, std::nullopt)))
         _exit(kExitFailure);
     pollfd daemon_ends = {STDIN_FILENO, POLLIN, 0};
     while (poll(&daemon_ends, 1, 1'000) <= 0) {
         server.a_second_has_passed();
-        if (watch.has_changed()) serve_all(server, sockets, watch.current());
+        if (watch.has_changed()) serve_all(server, forward, sockets, watch.current());
     }
     _exit(kExitOk);  // at once: the next start of the daemon wants the port
 }

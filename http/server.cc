@@ -3,25 +3,18 @@
 
 #include <microhttpd.h>
 #include <netdb.h>
+#include <poll.h>
 #include <unistd.h>
 
-#include "common/auth/token.h"
-#include "common/wire/frame.h"
-#include "http/access.h"
-#include "http/conditions.h"
-#include "http/dashboard.h"
-#include "http/local_user.h"
+#include <algorithm>
+#include <array>
 
 namespace lumeofs::http {
 namespace {
 
 constexpr unsigned kSilenceSeconds = 20;
+constexpr int kLingerSilenceMs = 2'000;
 constexpr size_t kSentAtOnce = 512 * 1024;
-
-struct Visit {
-    std::string uri;  // as it came
-    std::unique_ptr<Exchange> exchange;
-};
 
 // The time in which we wait for the cluster is not the visitor's silence.
 struct OurTurn {
@@ -49,39 +42,6 @@ int socket_of(MHD_Connection* connection) {
 
 Stragglers& stragglers_of(void* server) { return static_cast<Server*>(server)->stragglers; }
 
-Visitor visitor_of(MHD_Connection* connection, const Header& header) {
-    const int socket = socket_of(connection);
-    const std::string from = address_of(socket, getpeername);
-    const bool local =
-        from.starts_with("127.") || (!from.empty() && from == address_of(socket, getsockname));
-    const bool sealed =
-        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_PROTOCOL) != nullptr;
-    return {from, local, header("Host"), header("Origin"), header("Sec-Fetch-Site"), sealed};
-}
-
-// `name` is for the audit.
-std::optional<ApiAnswer> identify(Forward& forward,
-                                  int socket,
-                                  const std::string& authorization,
-                                  Visitor* visitor,
-                                  std::string* name) {
-    constexpr std::string_view kBearer = "Bearer ";
-    visitor->needs_key = true;
-    if (strncasecmp(authorization.c_str(), kBearer.data(), kBearer.size()) != 0) {
-        const std::optional<uid_t> user = visitor->local ? user_of_peer(socket) : std::nullopt;
-        visitor->is_trusted = user && is_trusted(*user);
-        if (user) *name = "uid " + std::to_string(*user) + " at " + *name;
-    } else if (visitor->local || visitor->is_sealed) {
-        const ApiAnswer known = forward.check(
-            auth::without_metads(authorization.substr(kBearer.size())), visitor->address);
-        const auto role = std::ranges::find(kRoles, known.json["role"].text(), role_name);
-        if (role == std::end(kRoles)) return known;
-        visitor->role = *role;
-        *name = known.json["name"].text() + " at " + *name;
-    }
-    return std::nullopt;
-}
-
 MHD_Response* streamed(MHD_Connection* connection, const Reply& reply) {
     using Source = std::pair<MHD_Connection*, decltype(reply.source)>;
     const auto read = [](void* own, uint64_t at, char* into, size_t size) {
@@ -90,82 +50,55 @@ MHD_Response* streamed(MHD_Connection* connection, const Reply& reply) {
         const size_t count = source.second(at, {reinterpret_cast<uint8_t*>(into), size});
         return count == 0 ? MHD_CONTENT_READER_END_WITH_ERROR : static_cast<ssize_t>(count);
     };
-    return MHD_create_response_from_callback(
-        reply.size, kSentAtOnce, read, new Source(connection, reply.source), [](void* own) {
-            delete static_cast<Source*>(own);
-        });
+    return MHD_create_response_from_callback(reply.size,
+                                             std::clamp<size_t>(reply.size, 1, kSentAtOnce),
+                                             read,
+                                             new Source(connection, reply.source),
+                                             [](void* own) { delete static_cast<Source*>(own); });
 }
 
-MHD_Result send_reply(MHD_Connection* connection, Reply reply) {
+MHD_Result send_reply(const Server& server, MHD_Connection* connection, Reply reply) {
     MHD_Response* response = reply.source
                                  ? streamed(connection, reply)
                                  : MHD_create_response_from_buffer(
                                        reply.body.size(), reply.body.data(), MHD_RESPMEM_MUST_COPY);
     if (response == nullptr) return MHD_NO;
-    reply.headers.insert(
-        {{"X-Content-Type-Options", "nosniff"}, {"Content-Security-Policy", "default-src 'self'"}});
-    for (const auto& [name, value] : reply.headers)
-        MHD_add_response_header(response, name.c_str(), value.c_str());
+    reply.headers.insert(server.options.headers.begin(), server.options.headers.end());
+    for (auto& [name, value] : reply.headers) {
+        // libmicrohttpd drops a value that is empty or has a tab.
+        std::ranges::replace(value, '\t', ' ');
+        MHD_add_response_header(response, name.c_str(), value.empty() ? " " : value.c_str());
+    }
     const MHD_Result queued =
         MHD_queue_response(connection, static_cast<unsigned>(reply.status), response);
     MHD_destroy_response(response);
     return queued;
 }
 
-// Several lines of one field form a list. An empty If-Match is a list that matches nothing.
-std::string field_of(MHD_Connection* connection, const char* name) {
-    using Search = std::pair<const char*, std::optional<std::string>>;
-    Search search{name, std::nullopt};
-    const auto add = [](void* own, MHD_ValueKind, const char* key, const char* value) {
-        auto& [wanted, list] = *static_cast<Search*>(own);
-        if (strcasecmp(key, wanted) == 0) list = (list ? *list + ", " : "") + (value ? value : "");
+void read_head(MHD_Connection* connection, const char* method, Visit* visit) {
+    visit->method = method;
+    visit->socket = socket_of(connection);
+    visit->has_tls = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_PROTOCOL) != nullptr;
+    const auto add = [](void* own, MHD_ValueKind, const char* name, const char* value) {
+        static_cast<Visit*>(own)->fields.emplace_back(name, value ? value : "");
         return MHD_YES;
     };
-    MHD_get_connection_values(connection, MHD_HEADER_KIND, add, &search);
-    if (search.second == "" && std::string_view(name) == "If-Match") return ",";
-    return search.second.value_or("");
+    MHD_get_connection_values(connection, MHD_HEADER_KIND, add, visit);
 }
 
-std::optional<Reply> begin_visit(Server& server,
-                                 MHD_Connection* connection,
-                                 const char* method,
-                                 Visit& visit) {
-    const std::string authority = take_authority(&visit.uri);
-    const bool is_get = std::string_view(method) == "GET";
-    const Header header = [connection, authority, is_get](const char* name) -> std::string {
-        if (!authority.empty() && std::string_view(name) == "Host") return authority;
-        if (!is_get && std::string_view(name) == "Range") return "";
-        return field_of(connection, name);
-    };
-    if (server.files != nullptr) {  // of a metad
-        if (auto file = dashboard_file(method, visit.uri)) return file;
+// Closing a socket with unread data resets it, and a client that is still sending loses the reply.
+// Stragglers bounds the time.
+void discard_input(int socket) {
+    std::array<char, 64 * 1024> scrap;
+    pollfd input = {socket, POLLIN, 0};
+    shutdown(socket, SHUT_WR);
+    while (poll(&input, 1, kLingerSilenceMs) > 0) {
+        if (recv(socket, scrap.data(), scrap.size(), 0) <= 0) return;
     }
-    auto request = parse_request(method, visit.uri);
-    if (!request) return api_error(request.status());
-    Visitor visitor = visitor_of(connection, header);
-    request->caller = visitor.address + " by HTTP";
-    if (server.forward.key) {
-        const auto unknown = identify(server.forward,
-                                      socket_of(connection),
-                                      header("Authorization"),
-                                      &visitor,
-                                      &request->caller);
-        if (unknown) return *unknown;
-    }
-    if (const auto refused = refusal(*request, visitor, server.own_names)) return *refused;
-    // Only files have validators.
-    if (!is_about_files(*request) &&
-        Conditions(header).evaluate({}, !request->is_order()) == Conditions::Verdict::failed)
-        return api_error(412, "precondition_failed", "this route has no ETag to match");
-    if (is_about_files(*request)) server.stragglers.forget(socket_of(connection));
-    visit.exchange = server.files != nullptr && is_about_files(*request)
-                         ? server.files->exchange(*request, visit.uri, header)
-                         : server.forward.exchange(*request, visit.uri, header);
-    return visit.exchange->begin();
 }
 
 // Called for the headers, for each piece of the body, and at its end.
-MHD_Result on_request(void* server,
+MHD_Result on_request(void* context,
                       MHD_Connection* connection,
                       const char* /*decoded*/,
                       const char* method,
@@ -174,27 +107,36 @@ MHD_Result on_request(void* server,
                       size_t* size,
                       void** own) {
     Visit& visit = *static_cast<Visit*>(*own);
+    Server& server = *static_cast<Server*>(context);
     const OurTurn turn(connection);
     if (!visit.exchange) {
-        auto early = begin_visit(*static_cast<Server*>(server), connection, method, visit);
-        return early ? send_reply(connection, std::move(*early)) : MHD_YES;
+        read_head(connection, method, &visit);
+        server.stragglers.forget(visit.socket);
+        std::optional<Reply> early = server.handler(visit);
+        visit.is_answered_early = early.has_value();
+        if (!visit.may_take_long) server.stragglers.await(visit.socket);
+        return early ? send_reply(server, connection, std::move(*early)) : MHD_YES;
     }
     if (*size == 0) {
-        stragglers_of(server).forget(socket_of(connection));
-        return send_reply(connection, visit.exchange->finish());
+        server.stragglers.forget(visit.socket);
+        return send_reply(server, connection, visit.exchange->finish());
     }
     visit.exchange->take(as_view({body, std::exchange(*size, 0)}));
     return MHD_YES;
 }
 
 void* on_uri(void*, const char* uri, MHD_Connection*) {
-    return new Visit{uri == nullptr ? "" : uri, nullptr};
+    return new Visit{uri == nullptr ? "" : uri};
 }
 
 void on_end(void* server, MHD_Connection* connection, void** own, MHD_RequestTerminationCode how) {
-    delete static_cast<Visit*>(std::exchange(*own, nullptr));
-    if (how == MHD_REQUEST_TERMINATED_COMPLETED_OK)
-        stragglers_of(server).await(socket_of(connection));
+    const Visit* visit = static_cast<Visit*>(std::exchange(*own, nullptr));
+    const bool lingers = visit != nullptr && visit->is_answered_early &&
+                         static_cast<Server*>(server)->options.lingers;
+    delete visit;
+    if (how != MHD_REQUEST_TERMINATED_COMPLETED_OK) return;
+    stragglers_of(server).await(socket_of(connection));
+    if (lingers) discard_input(socket_of(connection));
 }
 
 void on_connection(void* server,
@@ -207,6 +149,9 @@ void on_connection(void* server,
 }
 
 }  // namespace
+
+std::string Visit::peer_address() const { return address_of(socket, getpeername); }
+std::string Visit::own_address() const { return address_of(socket, getsockname); }
 
 bool Server::serve(int socket, const auth::Certificate* tls) {
     const auto old = std::ranges::find(listeners, socket, &Listener::socket);
@@ -221,11 +166,11 @@ bool Server::serve(int socket, const auth::Certificate* tls) {
     };
     // GnuTLS also allows TLS 1.0 and 1.1 by default, which RFC 8996 forbids.
     char priorities[] = "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2";
-    const MHD_OptionItem options[] = {
+    const MHD_OptionItem items[] = {
         {MHD_OPTION_LISTEN_SOCKET, own.copy, nullptr},
-        {MHD_OPTION_CONNECTION_LIMIT, 256, nullptr},
-        {MHD_OPTION_PER_IP_CONNECTION_LIMIT, 32, nullptr},
-        {MHD_OPTION_CONNECTION_MEMORY_LIMIT, 64 * 1024, nullptr},
+        {MHD_OPTION_CONNECTION_LIMIT, options.connections, nullptr},
+        {MHD_OPTION_PER_IP_CONNECTION_LIMIT, options.connections_per_address, nullptr},
+        {MHD_OPTION_CONNECTION_MEMORY_LIMIT, options.buffer_bytes, nullptr},
         {MHD_OPTION_CONNECTION_TIMEOUT, kSilenceSeconds, nullptr},
         {MHD_OPTION_URI_LOG_CALLBACK, reinterpret_cast<intptr_t>(on_uri), nullptr},
         {MHD_OPTION_NOTIFY_COMPLETED, reinterpret_cast<intptr_t>(on_end), this},
@@ -238,7 +183,7 @@ bool Server::serve(int socket, const auth::Certificate* tls) {
     const unsigned flags = MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION |
                            MHD_USE_ITC | (tls ? MHD_USE_TLS : 0);
     own.daemon = MHD_start_daemon(
-        flags, 0, nullptr, nullptr, on_request, this, MHD_OPTION_ARRAY, options, MHD_OPTION_END);
+        flags, 0, nullptr, nullptr, on_request, this, MHD_OPTION_ARRAY, items, MHD_OPTION_END);
     if (own.daemon == nullptr) {
         listeners.pop_back();
         return false;

@@ -1,24 +1,49 @@
 // SPDX-License-Identifier: Apache-2.0
 // Server: the only user of libmicrohttpd. Each connection has a thread, so that a handler simply
-// waits for the cluster. Everything is bounded: 256 connections on each socket, 32 from an address,
-// 64 KiB for the headers of each, and 20 s of silence. It serves until the process ends.
+// waits for the cluster. Connections, their buffers and their silence (20 s) are bounded.
+// It serves lumeofs-http or lumeofs-s3 until the process ends.
 // single-thread: main; handlers run on the threads of their connections.
 #pragma once
 
 #include <list>
 
 #include "common/auth/certificate.h"
-#include "http/files.h"
+#include "http/exchange.h"
 #include "http/stragglers.h"
 
 struct MHD_Daemon;
 
 namespace lumeofs::http {
 
+// One request, from its first line to the end of its reply.
+struct Visit {
+    std::string uri;  // as it came
+    std::string method = {};
+    std::vector<std::pair<std::string, std::string>> fields = {};
+    int socket = -1;
+    bool has_tls = false;
+    bool is_answered_early = false;
+    // The handler sets these two.
+    bool may_take_long = false;  // the body has no deadline
+    std::unique_ptr<Exchange> exchange = {};
+
+    std::string peer_address() const;
+    std::string own_address() const;
+};
+
 struct Server {
-    Forward& forward;
-    Files* files;  // null: this daemon serves none
-    std::vector<std::string> own_names;
+    // Sets the exchange, or returns a reply, after which the connection closes.
+    using Handler = std::function<std::optional<Reply>(Visit&)>;
+    struct Options {
+        int connections;              // on each socket
+        int connections_per_address;  // 0: any number
+        int buffer_bytes;             // of a connection; the headers must fit
+        bool lingers;                 // after an early reply, until the client has stopped sending
+        std::map<std::string, std::string> headers;  // of every reply that lacks them
+    };
+
+    Handler handler;
+    Options options;
     Stragglers stragglers = {};
 
     struct Listener {

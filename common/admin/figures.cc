@@ -64,8 +64,11 @@ Json slow_json(const RequestStats::Slow& slow) {
             {"parts", parts_json(trace.parts)}};
 }
 
-Metrics::Metrics(std::string node, const RequestStats& requests) : node_(std::move(node)) {
+Metrics::Metrics(std::string node) : node_(std::move(node)) {
     gauge("build_info", "Running release", 1, {{"release", own_release().name}});
+}
+
+Metrics::Metrics(std::string node, const RequestStats& requests) : Metrics(std::move(node)) {
     uint64_t errors = 0;
     for (const auto& [name, one] : requests.operations()) {
         const std::string op = operation_name(name);

@@ -22,6 +22,7 @@ Json slow_json(const RequestStats::Slow& slow);  // with `path` and `client` lef
 
 class Metrics {
 public:
+    explicit Metrics(std::string node);
     // With what every daemon has.
     Metrics(std::string node, const RequestStats& requests);
 

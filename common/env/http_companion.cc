@@ -28,8 +28,15 @@ constexpr int kPortsTried = 64;
 constexpr int kLooksForPort = 50;  // 10 ms apart
 constexpr Nanos kLongestPause = 30 * kSecond;
 
-// A descriptor, or -errno.
-int listen_on(const std::string& host, uint16_t port, bool may_come_later = false) {
+std::string companion_path() {
+    const std::string beside = parent_dir(own_path()) + "/lumeofs-http";
+    const std::string installed = parent_dir(own_path()) + "/../libexec/lumeofs/lumeofs-http";
+    return access(installed.c_str(), X_OK) == 0 ? installed : beside;
+}
+
+}  // namespace
+
+int listen_on(const std::string& host, uint16_t port, bool may_come_later) {
     addrinfo wanted = {};
     wanted.ai_socktype = SOCK_STREAM;
     addrinfo* found = nullptr;
@@ -49,14 +56,6 @@ int listen_on(const std::string& host, uint16_t port, bool may_come_later = fals
     freeaddrinfo(found);
     return result;
 }
-
-std::string companion_path() {
-    const std::string beside = parent_dir(own_path()) + "/lumeofs-http";
-    const std::string installed = parent_dir(own_path()) + "/../libexec/lumeofs/lumeofs-http";
-    return access(installed.c_str(), X_OK) == 0 ? installed : beside;
-}
-
-}  // namespace
 
 HttpCompanion::~HttpCompanion() {
     for (int socket : sockets_) close(socket);

@@ -17,6 +17,10 @@
 
 namespace lumeofs {
 
+// A listening, non-blocking socket, or -errno. With `may_come_later`, the host need not have the
+// address yet.
+int listen_on(const std::string& host, uint16_t port, bool may_come_later = false);
+
 struct HttpPort {
     uint16_t number = 0;   // 0: no HTTP
     bool or_next = false;  // nobody chose it: a later one will do if it is taken
