@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Programs with -DLUMEO_FUZZ=ON; else they are only compiled, so that they do not rot.
-foreach(name backup grant input login messages token)
+foreach(name backup grant input login messages s3 token)
     if(LUMEO_FUZZ)
         add_executable(fuzz_${name} ${name}.cc)
         target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
@@ -11,6 +11,7 @@ foreach(name backup grant input login messages token)
     target_link_libraries(fuzz_${name} PRIVATE lumeo_rpc)
 endforeach()
 target_link_libraries(fuzz_backup PRIVATE lumeo_backup)
+target_link_libraries(fuzz_s3 PRIVATE lumeo_s3_protocol)
 target_link_libraries(fuzz_input PRIVATE lumeo_config)
 if(LUMEO_FUZZ)  # the two files, not all of a chunkd
     target_sources(fuzz_grant PRIVATE ../../chunkd/service/admission.cc ../../chunkd/replication/base/configuration.cc)

@@ -108,6 +108,7 @@ lumeo_planted(replication chunkd.repair_waits_for_writes CASE "a small write to 
 lumeo_planted(replication chunkd.sequence_reused CASE "a restarted primary names its writes*")
 lumeo_planted(replication chunkd.serve_without_lease CASE "without the node lease*")
 lumeo_unit(http http LINKS lumeo_http)
+lumeo_unit(s3 s3 LINKS lumeo_s3)
 add_library(lumeo_client_fixture STATIC client/fixture.cc)
 lumeo_doctest(lumeo_client_fixture MESSAGES)
 target_link_libraries(lumeo_client_fixture PUBLIC lumeo_simcluster)

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "s3/calls/routes.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "common/base/text.h"
+#include "s3/protocol/encoding.h"
+
+namespace lumeofs::s3 {
+namespace {
+
+// The first match counts.
+constexpr Route kRoutes[] = {
+    {"ListBuckets", "GET /", "", "max-buckets continuation-token prefix", "", list_buckets},
+    {"CreateBucket", "PUT /bucket", "", "", "", create_bucket},
+    {"HeadBucket", "HEAD /bucket", "", "", "", head_bucket},
+    {"DeleteBucket", "DELETE /bucket", "", "", "", delete_bucket},
+    {"GetBucketLocation", "GET /bucket", "location", "", "", get_bucket_location},
+    {"GetBucketVersioning", "GET /bucket", "versioning", "", "", get_bucket_versioning},
+    {"ListMultipartUploads",
+     "GET /bucket",
+     "uploads",
+     "prefix delimiter encoding-type max-uploads key-marker upload-id-marker",
+     "",
+     list_multipart_uploads},
+    {"ListObjectVersions",
+     "GET /bucket",
+     "versions",
+     "prefix delimiter encoding-type max-keys key-marker version-id-marker",
+     "",
+     list_object_versions},
+    {"ListObjectsV2",
+     "GET /bucket",
+     "list-type",
+     "prefix delimiter encoding-type max-keys start-after continuation-token fetch-owner",
+     "",
+     list_objects_v2},
+    {"ListObjects",
+     "GET /bucket",
+     "",
+     "prefix delimiter encoding-type max-keys marker",
+     "",
+     list_objects},
+    {"DeleteObjects", "POST /bucket", "delete", "", "", delete_objects},
+    {"CreateMultipartUpload", "POST /bucket/key", "uploads", "", "", create_multipart_upload},
+    {"UploadPart", "PUT /bucket/key", "uploadId", "partNumber", "", upload_part, open_part},
+    {"UploadPartCopy",
+     "COPY /bucket/key",
+     "uploadId",
+     "partNumber",
+     "x-amz-copy-source x-amz-copy-source-if-* x-amz-copy-source-range",
+     upload_part_copy},
+    {"ListParts", "GET /bucket/key", "uploadId", "max-parts part-number-marker", "", list_parts},
+    {"CompleteMultipartUpload",
+     "POST /bucket/key",
+     "uploadId",
+     "",
+     "if-match if-none-match x-amz-mp-object-size",
+     complete_multipart_upload},
+    {"AbortMultipartUpload", "DELETE /bucket/key", "uploadId", "", "", abort_multipart_upload},
+    {"GetObjectTagging", "GET /bucket/key", "tagging", "versionId", "", get_object_tagging},
+    {"GetObject", "GET /bucket/key", "", "versionId partNumber response-*", "", get_object},
+    {"HeadObject", "HEAD /bucket/key", "", "versionId partNumber response-*", "", head_object},
+    {"PutObject", "PUT /bucket/key", "", "", "if-match if-none-match", put_object, open_object},
+    {"CopyObject",
+     "COPY /bucket/key",
+     "",
+     "",
+     "if-match if-none-match x-amz-copy-source x-amz-copy-source-if-*",
+     copy_object},
+    {"DeleteObject", "DELETE /bucket/key", "", "versionId", "if-match", delete_object},
+};
+
+constexpr std::string_view kCommonHeaders =
+    "x-amz-date x-amz-content-sha256 x-amz-decoded-content-length x-amz-trailer x-amz-meta-* "
+    "x-amz-metadata-directive x-amz-tagging-directive x-amz-sdk-checksum-algorithm "
+    "x-amz-checksum-algorithm x-amz-checksum-type x-amz-checksum-mode x-amz-user-agent x-amz-te "
+    "x-amz-api-version x-amz-request-payer x-amz-optional-object-attributes "
+    "x-amz-bypass-governance-retention";
+
+// Clients send these unasked, and they request nothing but the default.
+constexpr std::string_view kDefaultValues =
+    "x-amz-acl=private x-amz-acl=bucket-owner-full-control x-amz-acl= x-amz-storage-class=standard "
+    "x-amz-bucket-object-lock-enabled=false x-amz-tagging= x-amz-security-token=";
+
+bool is_listed(std::string_view patterns, std::string_view name) {
+    return std::ranges::any_of(split(patterns, ' '), [name](std::string_view pattern) {
+        return pattern.ends_with('*') ? name.starts_with(cut(pattern, '*').first) : name == pattern;
+    });
+}
+
+Status check_supported(const Request& request, const Route& route) {
+    for (const auto& [name, value] : request.query) {
+        // S3 ignores the parameters x-*, which SDKs and users add for their logs.
+        if (name != route.selector && !name.starts_with("x-") && !is_listed(route.parameters, name))
+            return error(Code::not_implemented, "?" + excerpt(name) + " is not supported");
+    }
+    const bool writes = request.method != "GET" && request.method != "HEAD";
+    for (const auto& [name, value] : request.headers) {
+        if (!is_listed(writes ? "x-amz-* if-* content-range" : "x-amz-*", name)) continue;
+        if (is_listed(kCommonHeaders, name) || is_listed(route.headers, name)) continue;
+        if (is_listed(kDefaultValues, name + "=" + lower_case(value)) || find_checksum_kind(name))
+            continue;
+        // The value is not quoted, because it may be an encryption key.
+        return error(Code::not_implemented,
+                     fmt::format("{} does not support this {}", route.name, excerpt(name)));
+    }
+    return check_version_id(request.parameter("versionId"));
+}
+
+}  // namespace
+
+Result<const Route*> find_route(const Request& request) {
+    const bool copies = request.method == "PUT" && request.has_header("x-amz-copy-source");
+    const char* path = request.bucket.empty() ? " /"
+                       : request.key.empty()  ? " /bucket"
+                                              : " /bucket/key";
+    const std::string target = (copies ? "COPY" : request.method) + path;
+    for (const Route& route : kRoutes) {
+        if (route.target != target || request.method == "COPY") continue;
+        if (!route.selector.empty() && !request.has_parameter(route.selector)) continue;
+        LFS_TRY(check_supported(request, route));
+        return &route;
+    }
+    return error(Code::not_implemented,
+                 "this " + excerpt(request.method) + " request is not supported");
+}
+
+}  // namespace lumeofs::s3

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+// The calls that write, copy and delete whole objects.
+#include <fmt/format.h>
+
+#include "common/base/text.h"
+#include "s3/calls/failure.h"
+#include "s3/calls/routes.h"
+#include "s3/protocol/encoding.h"
+#include "s3/protocol/limits.h"
+#include "s3/protocol/metadata.h"
+
+namespace lumeofs::s3 {
+namespace {
+
+// The data is read only if the request asks for a checksum that the source lacks.
+Result<Checksum> checksum_of_copy(const Request& request, store::ObjectReader& source) {
+    LFS_ASSIGN(const ChecksumKind* kind,
+               find_checksum_kind(request.header(kChecksumAlgorithmHeader)));
+    Checksum known = stored_checksum(source.info().headers);
+    if (kind == nullptr || kind == known.kind) return known;
+    Digest digest(kind->algorithm);
+    LFS_TRY(read_range(source, {0, source.info().size}, [&digest](std::string_view data) {
+        digest.add(data);
+        return Status();
+    }));
+    return Checksum{kind, to_base64(digest.finish())};
+}
+
+Result<Fields> metadata_of_copy(const Request& request, const store::ObjectInfo& source) {
+    const std::string directive = request.header("x-amz-metadata-directive");
+    if (directive == "REPLACE") return metadata_to_store(request);
+    if (!directive.empty() && directive != "COPY")
+        return error(Code::invalid_argument, "x-amz-metadata-directive must be COPY or REPLACE");
+    LFS_ASSIGN(const ObjectName name, parse_copy_source(request.header("x-amz-copy-source")));
+    if (name.bucket == request.bucket && name.key == request.key &&
+        !request.has_header(kChecksumAlgorithmHeader))
+        return error(Code::invalid_request, "a copy onto itself must replace the metadata");
+    Fields headers = source.headers;
+    std::erase_if(headers,
+                  [](const auto& field) { return field.first.starts_with("x-amz-checksum-"); });
+    return headers;
+}
+
+Status delete_listed(const Call& call, const XmlElement& object) {
+    store::Condition condition;
+    for (const XmlElement& field : object.children) {
+        if (field.name == "ETag") {
+            condition.if_match = without_quotes(field.text);
+        } else if (field.name == "VersionId") {
+            LFS_TRY(check_version_id(field.text));
+        } else if (field.name != "Key") {
+            return error(Code::not_implemented, excerpt(field.name) + " is not supported");
+        }
+    }
+    return call.store.remove(call.request.bucket, object.text_of("Key"), condition);
+}
+
+}  // namespace
+
+Status open_object(Call& call) {
+    const Request& request = call.request;
+    LFS_TRY(metadata_to_store(request));
+    LFS_ASSIGN(const store::Condition condition, write_condition(request));
+    LFS_ASSIGN(call.writer,
+               call.store.put(request.bucket, request.key, call.body.size(), condition));
+    return {};
+}
+
+Result<Reply> put_object(Call& call) {
+    LFS_ASSIGN(Fields metadata, metadata_to_store(call.request));
+    return commit_body(call, std::move(metadata));
+}
+
+Result<Reply> copy_object(Call& call) {
+    const Request& request = call.request;
+    LFS_ASSIGN(const store::Condition condition, write_condition(request));
+    LFS_ASSIGN(const auto source, open_copy_source(call));
+    LFS_ASSIGN(Fields headers, metadata_of_copy(request, source->info()));
+    LFS_ASSIGN(const Checksum checksum, checksum_of_copy(request, *source));
+    if (checksum.kind) headers.emplace_back(checksum.kind->header, checksum.value);
+    LFS_ASSIGN(const store::ObjectInfo copy,
+               call.store.copy(*source, request.bucket, request.key, headers, condition));
+    XmlWriter xml("CopyObjectResult");
+    add_time(xml, "LastModified", copy.modified_ns);
+    add_checksum(xml, checksum);
+    return xml_reply(xml.text("ETag", in_quotes(copy.etag)));
+}
+
+Result<Reply> delete_object(Call& call) {
+    LFS_ASSIGN(const store::Condition condition, write_condition(call.request));
+    LFS_TRY(call.store.remove(call.request.bucket, call.request.key, condition));
+    return empty_reply(204);
+}
+
+Result<Reply> delete_objects(Call& call) {
+    LFS_ASSIGN(XmlElement list, parse_xml(call.document, "Delete"));
+    const bool is_quiet = lower_case(trim(list.text_of("Quiet"))) == "true";
+    std::vector<XmlElement>& objects = list.children;
+    std::erase_if(objects, [](const XmlElement& one) { return one.name == "Quiet"; });
+    const bool have_keys = std::ranges::all_of(objects, [](const XmlElement& one) {
+        return one.name == "Object" && !one.text_of("Key").empty() &&
+               one.find("Key")->children.empty();
+    });
+    if (!have_keys || objects.empty() || objects.size() > kPageItemsMax)
+        return error(Code::malformed_xml,
+                     fmt::format("expected 1 to {} objects, each with a key", kPageItemsMax));
+    LFS_TRY(call.store.find_bucket(call.request.bucket));
+
+    XmlWriter xml("DeleteResult");
+    Status status;
+    for (const XmlElement& object : objects) {
+        // During an outage, each further key would wait for its own timeout.
+        if (status.code() != Errc::timedout) status = delete_listed(call, object);
+        if (status.is_ok() && is_quiet) continue;
+        xml.open(status.is_ok() ? "Deleted" : "Error").text("Key", object.text_of("Key"));
+        if (object.find("VersionId")) xml.text("VersionId", object.text_of("VersionId"));
+        if (!status.is_ok()) {
+            const Failure failure = describe_failure(status);
+            xml.text("Code", failure.kind.name).text("Message", failure.message);
+        }
+        xml.close();
+    }
+    return xml_reply(xml);
+}
+
+}  // namespace lumeofs::s3

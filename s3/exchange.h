@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+// The course of one request: parse, authenticate, route, receive the body, reply, count.
+// No body is read and no file is touched before the signature holds.
+// single-thread: that of its connection, which may wait.
+#pragma once
+
+#include "http/server.h"
+#include "s3/gateway.h"
+
+namespace lumeofs::s3 {
+
+std::optional<http::Reply> begin_exchange(Gateway& gateway, http::Visit& visit);
+
+}  // namespace lumeofs::s3

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+// AWS Signature Version 4, in the Authorization header or in a presigned URL.
+//
+// The host and every x-amz-* header must be signed. Otherwise the holder of a presigned PUT could
+// add x-amz-copy-source and copy any object. Every region is accepted. Pure.
+#pragma once
+
+#include <string>
+
+#include "s3/protocol/request.h"
+
+namespace lumeofs::s3 {
+
+inline constexpr const char* kUnsignedPayload = "UNSIGNED-PAYLOAD";
+
+struct Signature {
+    std::string access_key;
+    std::string time;   // 20130524T000000Z
+    std::string scope;  // 20130524/us-east-1/s3/aws4_request
+    std::string signed_headers;
+    std::string payload;  // the body's SHA-256 in hexadecimal, or a word for another mode
+    std::string value;
+};
+
+// Computes the signatures of a request and then of its chunks, each of which covers the previous.
+class Signer {
+public:
+    Signer(const Signature& signature, std::string_view secret);
+    const std::string& sign_request(std::string_view canonical_request);
+    const std::string& sign_chunk(std::string_view sha256);
+    const std::string& sign_trailer(std::string_view trailer);
+
+private:
+    const std::string& sign(std::string_view kind, std::string_view subject);
+
+    std::string key_, time_and_scope_, previous_;
+};
+
+bool is_signed(const Request& request);
+// Checks everything that needs no secret, including the time.
+Result<Signature> parse_signature(const Request& request, int64_t now_seconds);
+Result<Signer> verify_signature(const Request& request,
+                                const Signature& signature,
+                                std::string_view secret);
+// After verification: drops the signature's parameters, and turns other x-amz-* ones into headers.
+Status move_parameters_to_headers(Request* request);
+
+}  // namespace lumeofs::s3
