@@ -11,6 +11,7 @@
 #include "cli/dev_keys.h"
 #include "cli/dev_layout.h"
 #include "cli/dev_mount.h"
+#include "cli/dev_s3.h"
 #include "cli/process.h"
 #include "client/remote/remote_fs.h"
 #include "common/admin/admin_client.h"
@@ -47,6 +48,12 @@ std::vector<DevDaemon> processes_of(const std::string& dir, const DevShape& shap
     return shape.embedded ? std::vector<DevDaemon>{} : daemons_of(dir, shape);
 }
 
+std::vector<DevDaemon> with_gateway(const Place& place) {
+    std::vector<DevDaemon> all = place.daemons;
+    if (place.shape.s3) all.push_back(s3_gateway_of(place.dir, place.shape));
+    return all;
+}
+
 Result<Place> find_place(const DevOptions& options) {
     Place place;
     place.dir = dir_of(options);
@@ -80,6 +87,9 @@ Result<Place> plan_place(const DevOptions& options) {
     DevShape& shape = place.shape;
     const DevShape before = shape;
     if (!known) shape.embedded = options.embedded, shape.secure = options.secure;
+    if (options.s3 && access((own_directory() + "/lumeofs-s3").c_str(), X_OK) != 0)
+        return Status(Errc::config, "--s3 needs the program lumeofs-s3: install that package");
+    shape.s3 = shape.s3 || options.s3;
     shape.metads = options.metads.value_or(shape.embedded ? 1 : shape.metads);
     shape.chunkds = options.chunkds.value_or(shape.chunkds);
     shape.base_port = options.base_port.value_or(shape.base_port);
@@ -116,10 +126,9 @@ Status spawn_daemon(const DevDaemon& daemon) {
                       "port " + std::to_string(daemon.port) + " of " + daemon.name +
                           " is used by another program; choose another --base-port");
     }
-    LFS_ASSIGN(
-        const pid_t pid,
-        start_program({{own_directory() + "/" + daemon.program, "-config", daemon.config_file},
-                       daemon.log_file}));
+    std::vector<std::string> words = daemon.arguments;
+    words.insert(words.begin(), own_directory() + "/" + daemon.program);
+    LFS_ASSIGN(const pid_t pid, start_program({words, daemon.log_file}));
     if (!write_whole_file(daemon.pid_file, std::to_string(pid) + "\n")) {
         end_process(pid, kSecond);
         return Status(Errc::io, "cannot write " + daemon.pid_file);
@@ -243,6 +252,15 @@ Status give_root_to_user(const Place& place) {
     return fs.claim_empty_root();
 }
 
+Status start_gateway(const Place& place, std::vector<DevDaemon>* started) {
+    const DevDaemon gateway = s3_gateway_of(place.dir, place.shape);
+    if (pid_of(gateway) != 0) return ok_status();
+    LFS_TRY(make_s3_keys(place.dir, place.shape));
+    LFS_TRY(spawn_daemon(gateway));
+    started->push_back(gateway);
+    return wait_until_it_listens(gateway, time_now() + kStartPatience);
+}
+
 Status bring_up(const Place& place, std::vector<DevDaemon>* started) {
     if (place.shape.embedded) {
         LFS_TRY(mount_cluster(place.dir, place.shape, kMountPatience));
@@ -260,6 +278,7 @@ Status bring_up(const Place& place, std::vector<DevDaemon>* started) {
     }
     for (const DevDaemon& daemon : *started) LFS_TRY(wait_until_it_listens(daemon, deadline));
     LFS_TRY(wait_until_online(place));
+    if (place.shape.s3) LFS_TRY(start_gateway(place, started));
     return mount_cluster(place.dir, place.shape, kMountPatience);
 }
 
@@ -274,6 +293,8 @@ void print_place(const Place& place, const char* what) {
             "Web:     http://127.0.0.1:%d/ is the dashboard, /api/v1/cluster/status its API\n",
             place.daemons[0].port + kDevHttpOffset);
     }
+    if (place.shape.s3)
+        std::printf("S3:      %s\n", s3_example_command(place.dir, place.shape).c_str());
     const std::string dir = place.dir == default_dev_dir() ? "" : " --dir " + place.dir;
     std::printf(
         "Status:  lumeofs status%s\n"
@@ -307,6 +328,7 @@ int dev_up(const DevOptions& options) {
     if (!was_mounted) {
         ignore(unmount_cluster(place->dir, place->shape, false), "the first error was printed");
     }
+    stop_daemons(started, "s3");
     stop_daemons(started, "chunkd");
     stop_daemons(started, "metad");
     if (fresh && started.empty()) unlink((place->dir + "/cluster.json").c_str());
@@ -339,8 +361,9 @@ int dev_down(const DevOptions& options) {
         trouble(status);
         if (is_mounted(place->shape.mount)) return kTrouble;
     }
-    const bool ended =
-        stop_daemons(place->daemons, "chunkd") && stop_daemons(place->daemons, "metad");
+    const bool ended = stop_daemons(with_gateway(*place), "s3") &&
+                       stop_daemons(place->daemons, "chunkd") &&
+                       stop_daemons(place->daemons, "metad");
     if (!ended) return kTrouble;
     if (options.purge) {
         // Only what `up` made: the directory may be the user's own.
@@ -359,6 +382,9 @@ int dev_down(const DevOptions& options) {
                                  "/mount.status",
                                  "/lock",
                                  "/cluster.json",
+                                 "/s3.env",
+                                 "/s3.key",
+                                 "/s3.log",
                                  "/admin.key",
                                  "/mount.key"}) {
             std::filesystem::remove(place->dir + name, error);
@@ -383,7 +409,7 @@ int dev_status(const DevOptions& options) {
     const bool good = health.whole && mounted;
     if (options.json) {
         std::vector<Json> daemons;
-        for (const DevDaemon& daemon : place->daemons) {
+        for (const DevDaemon& daemon : with_gateway(*place)) {
             daemons.push_back({{"name", daemon.name},
                                {"role", daemon.role},
                                {"node", daemon.node},
@@ -401,7 +427,7 @@ int dev_status(const DevOptions& options) {
         return good ? 0 : kNotWhole;
     }
     std::printf("%s\n", health.whole ? "healthy" : ("problem: " + health.text).c_str());
-    for (const DevDaemon& daemon : place->daemons) {
+    for (const DevDaemon& daemon : with_gateway(*place)) {
         const pid_t pid = pid_of(daemon);
         std::printf("%-10s 127.0.0.1:%-6u %s%s\n",
                     daemon.name.c_str(),
@@ -421,8 +447,9 @@ int with_daemon(const DevOptions& options, int (*act)(const DevDaemon&)) {
     auto place = find_place(options);
     if (!place) return trouble(place.status());
     std::string names;
-    for (const DevDaemon& daemon : place->daemons) {
-        if (daemon.node == parse_node_name(options.name).value) return act(daemon);
+    for (const DevDaemon& daemon : with_gateway(*place)) {
+        const NodeId node = parse_node_name(options.name);
+        if (node ? daemon.node == node.value : daemon.name == options.name) return act(daemon);
         names += " " + daemon.name;
     }
     return trouble(Status(Errc::inval, "no daemon '" + options.name + "'; known:" + names));

@@ -21,6 +21,7 @@ struct DevOptions {
     std::optional<std::string> mount;
     bool embedded = false;
     bool secure = false;
+    bool s3 = false;
     bool purge = false;  // down
     bool json = false;   // status
     std::string name;    // start

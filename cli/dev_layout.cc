@@ -67,6 +67,7 @@ DevDaemon daemon_of(const std::string& dir,
     daemon.log_file = stem + ".log";
     daemon.data_dir = stem;
     Json config = role == "metad" ? metad_config(shape, daemon) : chunkd_config(shape, daemon);
+    daemon.arguments = {"-config", daemon.config_file};
     if (shape.secure) config.set("auth", {{"key_file", dev_key_file(dir, daemon.name)}});
     daemon.config = config.indented() + "\n";
     return daemon;
@@ -87,6 +88,8 @@ Status check_shape(const DevShape& shape) {
     if (shape.embedded && shape.secure)
         return Status(Errc::config,
                       "--secure cannot be used with --embedded, which has no network");
+    if (shape.embedded && shape.s3)
+        return Status(Errc::config, "--s3 cannot be used with --embedded, which has no network");
     if (shape.base_port < 1'024 || shape.base_port > 64'000) {
         return Status(
             Errc::config,
@@ -136,7 +139,8 @@ std::string shape_text(const DevShape& shape) {
                       {"base_port", shape.base_port},
                       {"mount", shape.mount},
                       {"embedded", shape.embedded},
-                      {"secure", shape.secure}};
+                      {"secure", shape.secure},
+                      {"s3", shape.s3}};
     return out.indented() + "\n";
 }
 
@@ -153,6 +157,7 @@ Result<DevShape> parse_shape(const std::string& text, const std::string& file_na
     shape.base_port = static_cast<uint16_t>(in["base_port"].number());
     shape.mount = in["mount"].text();
     shape.embedded = in["embedded"].flag();
+    shape.s3 = in["s3"].flag();
     shape.secure = in["secure"].flag();
     LFS_TRY(check_shape(shape).with_context(file_name));
     return shape;

@@ -26,16 +26,18 @@ struct DevShape {
     std::string mount;  // absolute
     bool embedded = false;
     bool secure = false;
+    bool s3 = false;
 };
 
 struct DevDaemon {
     std::string name;     // "metad1"
-    std::string role;     // "metad", "chunkd"
+    std::string role;     // "metad", "chunkd", "s3"
     std::string program;  // "lumeofs-metad"
     uint64_t node = 0;
     uint16_t port = 0;
     std::string config_file, pid_file, log_file, data_dir;
-    std::string config;  // JSON text
+    std::string config;                  // JSON text
+    std::vector<std::string> arguments;  // they include config_file
 };
 
 // Errc::config with a clear text for a shape that cannot be.

@@ -66,6 +66,31 @@ std::string kept_text(const Json& status) {
                   size_text(status["trash"]["bytes"].number()));
 }
 
+std::string gateways_text(const Json& status) {
+    std::string text;
+    for (const Json& gateway : status["s3_gateways"].items()) {
+        text += format("s3         gateway {} on {} is {}\n",
+                       printable(gateway["url"].text()),
+                       printable(gateway["host"].text()),
+                       gateway["online"].flag() ? "online" : "not responding");
+    }
+    return text;
+}
+
+std::string classes_text(const std::vector<Json>& classes) {
+    std::string text;
+    if (classes.size() < 2) return text;
+    for (const Json& one : classes) {
+        text += format("class      {}: {} in {}; {} used, {} free before replication\n",
+                       printable(one["name"].text()),
+                       count_text(one["disks"].number(), "disk"),
+                       count_text(one["servers"].number(), "server"),
+                       size_text(one["used_bytes"].number()),
+                       size_text(one["free_bytes"].number()));
+    }
+    return text;
+}
+
 std::string status_text(const Json& status) {
     const std::string head = format("{} {}\n{}",
                                     coloured(status["health"].text()),
@@ -88,7 +113,7 @@ std::string status_text(const Json& status) {
                   part("chunkds"),
                   size_text(space["usable_free_bytes"].number()),
                   size_text(space["usable_bytes"].number())) +
-           kept_text(status);
+           gateways_text(status) + classes_text(space["classes"].items()) + kept_text(status);
 }
 
 ApiAnswer ask_status(Call& call) {
