@@ -10,6 +10,8 @@ lumeo_cluster_test(containers_long 60 LONG system tests/system/containers/run)
 lumeo_cluster_test(containers_campaign 900 LONG system tests/system/containers/run
     campaign posix hidepid)
 lumeo_cluster_test(disks 35 tests/system/disks/run)
+lumeo_cluster_test(disks_classes 15 tests/system/disks/classes)
+lumeo_cluster_test(disks_classes_long 90 LONG system tests/system/disks/classes)
 lumeo_cluster_test(disks_released_data 20 tests/system/disks/released_data)
 lumeo_cluster_test(firsthour 130 tests/system/firsthour/run old_data_is_filled_up units
     daemons_renew_their_keys_and_no_others timers_logs_and_manual only_the_command_upgrades
@@ -32,6 +34,10 @@ lumeo_cluster_test(network_long 60 LONG system tests/system/network/run)
 lumeo_cluster_test(nodes 65 tests/system/nodes/run 30 --short)
 lumeo_cluster_test(nodes_long 180 LONG system tests/system/nodes/run)
 lumeo_cluster_test(platform 30 ${PYTEST} tests/system/platform)
+lumeo_cluster_test(s3_clients 25 tests/system/s3/clients)
+lumeo_cluster_test(s3_clients_long 240 LONG system env LUMEO_LONG=1 tests/system/s3/clients)
+lumeo_cluster_test(s3_files 20 tests/system/s3/run --short)
+lumeo_cluster_test(s3_files_long 70 LONG system tests/system/s3/run)
 lumeo_cluster_test(sharing 40 tests/system/sharing/run --count 20 --kill-every 0.3 --processes 4)
 lumeo_cluster_test(sharing_long 190 LONG system tests/system/sharing/run)
 lumeo_cluster_test(shipped 50 tests/system/shipped/run)
@@ -45,6 +51,20 @@ lumeo_cluster_test(web 50 tests/system/web/run --one-look
     administration_is_shown other_hosts_need_a_token without_a_leader it_stays_at_home)
 lumeo_cluster_test(web_long 115 LONG system tests/system/web/run)
 lumeo_test(docs style NEEDS programs COMMAND tests/system/docs/run)
+
+if(TARGET lumeofs-csi)
+    lumeo_cluster_test(csi 40 tests/system/csi/run)
+    lumeo_cluster_test(csi_long 900 LONG system tests/system/csi/run --long)
+    lumeo_cluster_test(csi_node 35 tests/system/csi/node --count 2
+        calls bad_input groups replacement failed_successors crashes)
+    lumeo_cluster_test(csi_node_long 240 LONG system tests/system/csi/node)
+    lumeo_test(kubernetes system LONG system SECONDS 900 COMMAND tests/system/kubernetes/with-programs
+        tests/support/isolated 3600 tests/system/kubernetes/run)
+    set_tests_properties(kubernetes PROPERTIES RUN_SERIAL ON)
+    lumeo_test(csi_deployment system LONG system SECONDS 60 COMMAND tests/system/kubernetes/with-programs
+        tests/support/isolated 900 tests/system/csi/deployment)
+    lumeo_cluster_test(csi_without_keys 10 LONG system tests/system/csi/run --no-keys)
+endif()
 
 lumeo_cluster_test(backup 65 tests/system/backup/run)
 lumeo_cluster_test(backup_hang 8 tests/system/backup/run hang)
