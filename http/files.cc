@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <ctime>
 
+#include "client/remote/entries.h"
 #include "common/base/words.h"
 #include "common/env/daemon.h"
 #include "http/access.h"
@@ -139,18 +140,54 @@ Result<Reply> get(const Files::Use& use,
     return reply;
 }
 
+// Sees what GET would return, and the entry itself, which differs if it is a symbolic link.
+using CheckTarget =
+    std::function<Status(const Result<client::Attr>& file, const Result<client::Attr>& entry)>;
+
+// Applies `change` to exactly the state of `path` that `check` has accepted.
+// Errc::nosys: `check` has passed, but the cluster format has no conditional changes.
+Result<client::Attr> change_if(client::RemoteFs& fs,
+                               std::string path,
+                               client::EntryChange change,
+                               const CheckTarget& check) {
+    constexpr int kAttemptsMax = 20;
+    using Action = client::EntryChange::Action;
+    while (path.size() > 1 && path.back() == '/') path.pop_back();
+    const size_t slash = path.rfind('/');
+    for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
+        LFS_ASSIGN(const client::Attr above, fs.find(path.substr(0, slash)));
+        const Result<client::Attr> entry = fs.find_link(path);
+        const bool is_link = entry && S_ISLNK(entry->mode);
+        const Result<client::Attr> file = is_link ? fs.find(path) : entry;
+        LFS_TRY(check(file, entry));
+        change.at = {above.ino, path.substr(slash + 1)};
+        change.expected = entry ? client::InodeVersion::of(*entry) : client::InodeVersion();
+        change.guard.reset();
+        if (is_link && file) change.guard = client::InodeVersion::of(*file);
+        if (change.action != Action::rename)
+            change.action = entry && S_ISDIR(entry->mode) ? Action::rmdir : Action::unlink;
+        Result<client::Attr> changed = client::RemoteEntries(fs).change(change);
+        if (changed.code() != Errc::again) return changed;
+    }
+    return Status(Errc::again, path + " keeps changing");
+}
+
 // The conditions apply to what GET would return, or to a dangling link itself.
 Result<Reply> remove_if(client::RemoteFs& fs,
                         const std::string& path,
                         const Conditions& conditions) {
-    if (!conditions.is_empty()) {
-        Result<client::Attr> found = fs.find(path);
-        if (found.code() == Errc::noent) found = fs.find_link(path);
+    const CheckTarget check = [&](const auto& file, const auto& entry) -> Status {
+        const Result<client::Attr>& found = file.code() == Errc::noent ? entry : file;
         LFS_TRY(found);
-        if (conditions.evaluate(validators_of(found), false) != Conditions::Verdict::proceed)
-            return failed_condition(path);
-    }
-    LFS_TRY(fs.remove(path));
+        const Conditions::Verdict verdict = conditions.evaluate(validators_of(found), false);
+        return verdict == Conditions::Verdict::proceed ? ok_status() : Status(Errc::canceled);
+    };
+    Status removed;
+    if (!conditions.is_empty())
+        removed = change_if(fs, path, {client::EntryChange::Action::unlink}, check).status();
+    if (removed.code() == Errc::canceled) return failed_condition(path);
+    if (conditions.is_empty() || removed.code() == Errc::nosys) removed = fs.remove(path);
+    LFS_TRY(removed);
     return Reply(204, "text/plain", "");
 }
 
@@ -239,6 +276,7 @@ private:
         const uint32_t kept = old && (old->flags & InodeFlags::kAcl) != 0 ? 0700 : 0777;
         LFS_ASSIGN(handle_, use_.fs->create(hidden, old ? old->mode & kept : 0644));
         hidden_ = hidden;
+        directory_ = above.ino;
         return ok_status();
     }
     Status write_piece() {
@@ -250,11 +288,29 @@ private:
         if (filled_ > 0) LFS_TRY(write_piece());
         LFS_TRY(use_.fs->close_written(std::exchange(handle_, 0)));
         const auto only_change = files_.hold_changes(volume_, path_);
-        LFS_TRY(check_conditions(use_.fs->find(path_)));
-        LFS_TRY(use_.fs->rename(hidden_, path_, !conditions_.forbids_replacing()));
+        Result<client::Attr> stored = rename_conditionally();
+        if (stored.code() == Errc::nosys) {
+            LFS_TRY(use_.fs->rename(hidden_, path_, !conditions_.forbids_replacing()));
+            stored = use_.fs->find(path_);
+        } else if (!stored) {
+            return stored.status();
+        }
         hidden_.clear();
-        stored_ = validators_of(use_.fs->find(path_));
+        stored_ = validators_of(stored);
         return ok_status();
+    }
+    // The reply has the validators of this very upload, whatever other clients do afterwards.
+    Result<client::Attr> rename_conditionally() {
+        client::EntryChange change{client::EntryChange::Action::rename};
+        change.from = {directory_, hidden_.substr(hidden_.rfind('/') + 1)};
+        if (conditions_.is_empty()) {
+            LFS_TRY(check_conditions(use_.fs->find(path_)));
+            change.at = {directory_, path_.substr(path_.rfind('/') + 1)};
+            return client::RemoteEntries(*use_.fs).change(change);
+        }
+        return change_if(*use_.fs, path_, change, [this](const auto& file, const auto& entry) {
+            return check_conditions(conditions_.forbids_replacing() ? entry : file);
+        });
     }
 
     Files& files_;
@@ -265,6 +321,7 @@ private:
     Validators stored_;
     Files::Use use_;
     std::string hidden_;
+    InodeId directory_;  // of hidden_
     client::HandleId handle_ = 0;
     bool existed_ = false;
     Buffer piece_;

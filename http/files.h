@@ -28,7 +28,8 @@ public:
         std::shared_ptr<client::RemoteFs> fs;
     };
     Result<Use> use(const std::string& volume);  // Errc::again: too many transfers
-    // Held from the last evaluation of a request's conditions to its change.
+    // Held from the last evaluation of a request's conditions to its change. Before cluster
+    // format 3, only this keeps the conditions true.
     std::unique_lock<std::mutex> hold_changes(const std::string& volume, const std::string& path);
 
 private:

@@ -14,6 +14,7 @@
 #include "common/env/daemon.h"
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
+#include "sdk/fork.h"
 
 namespace lumeofs::sdk {
 namespace {
@@ -48,6 +49,12 @@ bool start_thread(void* (*run)(void*), void* argument) {
     return started;
 }
 
+std::unique_ptr<Transport> new_transport(Loop& loop, const Settings& settings) {
+    auto transport = std::make_unique<NngTransport>(loop, settings.client.keys);
+    if (has_connected_ancestor()) transport->avoid_nng();
+    return transport;
+}
+
 }  // namespace
 
 int64_t new_number() {
@@ -60,27 +67,29 @@ class Connection::Client {
 public:
     explicit Client(Settings settings)
         : settings_(std::move(settings)),
-          transport_(loop_,
-                     std::make_unique<NngTransport>(loop_, settings_.client.keys),
-                     Prng(system_random())) {}
+          transport_(loop_, new_transport(loop_, settings_), Prng(system_random())) {}
     ~Client() {
-        loop_.run_and_wait([this] {
+        runner_.run_and_wait([this] {
             looks_.stop();
             vfs_.reset();
         });
-        loop_.stop();
+        runner_.stop();
     }
 
     // Waits. After an error the client is stopped.
     Status start() {
-        const Status status = await<Status>(loop_, [this](const auto& done) {
+        const Status status = await<Status>(runner_, [this](const auto& done) {
+            const NoFork no_fork;
             vfs_.emplace(loop_, transport_, Prng(system_random()), settings_.client);
             watch_start(client::once(done));
         });
-        loop_.run_and_wait([this] { looks_.stop(); });
+        runner_.run_and_wait([this] { looks_.stop(); });
         if (status.is_ok()) return status;
-        ignore(await<Status>(loop_, [this](const auto& done) { vfs_->stop(kRpcTimeout, done); }),
-               "nothing was written");
+        const auto end_session = [this](const auto& done) {
+            const NoFork no_fork;
+            vfs_->stop(kRpcTimeout, done);
+        };
+        ignore(await<Status>(runner_, end_session), "nothing was written");
         return explained(status);
     }
 
@@ -140,7 +149,9 @@ private:
     }
 
     const Settings settings_;
-    RealLoop loop_;
+    // First, because tasks that the runner destroys may still refer to it.
+    ForkSafeLoop loop_{&runner_};
+    RealLoop runner_;
     DetourTransport transport_;
     std::optional<client::Vfs> vfs_;
     Timer looks_{loop_};
@@ -168,8 +179,12 @@ void* Connection::live(void* argument) {
     const std::unique_ptr<Start> start(static_cast<Start*>(argument));
     pthread_setname_np(pthread_self(), "lumeofs");
     auto client = std::make_unique<Client>(std::move(start->settings));
-    if (const Status started = client->start(); !started.is_ok()) {
+    const auto destroy_client = [&client] {
+        const NoFork no_fork;
         client.reset();
+    };
+    if (const Status started = client->start(); !started.is_ok()) {
+        destroy_client();
         start->connected(started);
         return nullptr;
     }
@@ -177,7 +192,7 @@ void* Connection::live(void* argument) {
     self->client_ = client.get();
     start->connected(self);
     const Status stopped = self->run_callbacks();
-    client.reset();
+    destroy_client();
     self->disconnected_.tell(stopped.is_ok() ? Outcome(0) : Outcome(stopped));
     return nullptr;
 }

@@ -7,7 +7,7 @@
 // places for results must stay until the result has come, and are not touched afterwards.
 // Connections and files are numbers that are never used again, so a stale one is only an error.
 // Within liblumeofs.so.0 functions, flags and options are added, and nothing is changed.
-// Thread-safe. Not for signal handlers, nor for the child of a fork(2) after a connect (ECHILD).
+// Thread-safe. Not for signal handlers. The child of a fork(2) must open its own connections.
 #pragma once
 
 #include <stddef.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The library as a guest in a program's process: its connections by number, the two ways in which a
-// result comes, errors as errno values and words, the log, and forks.
+// result comes, errors as errno values and words, and the log.
 // Thread-safe.
 #pragma once
 

@@ -26,6 +26,7 @@ public:
     NngDescriptor& operator=(const NngDescriptor&) = delete;
 
     bool open(nng_stream* stream);
+    void adopt(int socket) { fd_ = socket; }  // one that NNG does not know
     void close();
     int fd() const { return fd_; }
     bool is_open() const { return fd_ >= 0; }

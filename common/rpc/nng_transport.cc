@@ -11,6 +11,7 @@
 #include "common/rpc/nng_address.h"
 #include "common/rpc/nng_dial.h"
 #include "common/rpc/resolver.h"
+#include "common/rpc/socket_link.h"
 
 namespace lumeofs {
 namespace {
@@ -217,10 +218,17 @@ void NngTransport::dial(const std::string& address,
     handshake.deadline = deadline;
     handshake.peer_address = address;
     handshake.finished = std::move(done);
-    auto attempt = std::make_shared<NngDial>(hub_, used_, std::move(handshake));
+    Resolver::Done start;
+    if (avoids_nng_) {
+        start = [hub = hub_, plan = std::make_shared<NngHandshake>(std::move(handshake))](
+                    Result<Hosts> hosts) { dial_socket(hub, std::move(*plan), std::move(hosts)); };
+    } else {
+        start = std::bind_front(&NngDial::start,
+                                std::make_shared<NngDial>(hub_, used_, std::move(handshake)));
+    }
     const std::string host = host_of(address);
-    if (host.empty() || is_numeric_host(host)) return attempt->start(Hosts{host});
-    resolver_->resolve(host, deadline, std::bind_front(&NngDial::start, attempt));
+    if (host.empty() || is_numeric_host(host)) return start(Hosts{host});
+    resolver_->resolve(host, deadline, std::move(start));
 }
 
 Result<Hosts> NngTransport::addresses_to_listen_on(const std::string& host) const {

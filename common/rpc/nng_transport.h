@@ -7,8 +7,8 @@
 // callbacks post to the loop, and a RealLoop that is free is run by the calling thread. The loop
 // reads later frames from the socket itself. Anything that fails its hello, or is not a frame, ends
 // the connection with one line in the log (at most one per second, a flood is counted). For the
-// pitfalls of NNG that shape this code, see nng_aio.h and nng_used_diallers.h. A process must not
-// fork after the first call (daemonise before).
+// pitfalls of NNG that shape this code, see nng_aio.h and nng_used_diallers.h. The child of a
+// process that has used NNG can only connect, and only after avoid_nng().
 //
 // NNG never sees a host name: it would try only its first address, and a silent DNS server would
 // block the threads that all connections need. See resolver.h and nng_dial.h.
@@ -50,6 +50,7 @@ public:
 
     // Before the first connection. Without keys all is in clear.
     void use_keys(std::shared_ptr<auth::Keys> keys) { keys_ = std::move(keys); }
+    void avoid_nng() { avoids_nng_ = true; }  // see socket_link.h
     // listen() uses these addresses for the name `host`, instead of looking it up.
     void use_own_addresses(std::string host, Hosts addresses) {
         own_host_ = std::move(host);
@@ -90,6 +91,7 @@ private:
     std::unique_ptr<Resolver> resolver_;
     std::string own_host_;
     Hosts own_addresses_;
+    bool avoids_nng_ = false;
 };
 
 }  // namespace lumeofs

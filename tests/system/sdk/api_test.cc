@@ -78,11 +78,35 @@ TEST_CASE("the process stays as it was, and gets all its signals") {
 
     CHECK(in_child([&] {
               return lumeofs_mkdir(c.fs, "d", 0755) != -ECHILD ||
-                     lumeofs_disconnect(c.fs) != -ECHILD ||
-                     lumeofs_connect(cluster().c_str(), nullptr, nullptr) != -ECHILD;
+                     lumeofs_disconnect(c.fs) != -ECHILD;
           }) == 0);
     CHECK(lumeofs_mkdir(c.fs, "d", 0755) == 0);
 }
+
+#ifndef __SANITIZE_THREAD__  // it refuses new threads in the child of a threaded process
+TEST_CASE("children and grandchildren of a busy process open their own connections") {
+    const std::string path = new_directory("forks");
+    const Connected parent(path);
+    const auto small = pattern(300'000), large = pattern(9'000'000);
+    std::atomic<int> failures = 0;
+    std::jthread busy([&](const std::stop_token& stop) {
+        while (!stop.stop_requested()) failures += parent.put("busy", small) != 0 ? 1 : 0;
+    });
+    const auto reads = [&] { return Connected(path).get("0", large.size()) == large ? 0 : 3; };
+    for (int round = 0; round < 8; ++round) {
+        const std::string name = std::to_string(round);
+        const auto& bytes = round == 0 ? large : small;
+        CHECK(in_child([&] {
+                  alarm(100);
+                  const Connected child(path);
+                  if (child.put(name.c_str(), bytes) != 0) return 2;
+                  return round == 0 ? in_child(reads) : 0;
+              }) == 0);
+        CHECK((parent.get(name.c_str(), bytes.size()) == bytes));
+    }
+    CHECK(failures == 0);
+}
+#endif
 
 TEST_CASE("a connect says what is wrong") {
     const std::string all = cluster();

@@ -1,0 +1,226 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Measures the S3 gateway against its targets, on three metads and three chunkds with keys.
+
+Needs root and a build. Everything runs in a network namespace without a route out.
+The exit status is 1 if a target is missed. `small` needs SeaweedFS's program `weed` in PATH.
+"""
+import argparse
+import hashlib
+import json
+import os
+import re
+import selectors
+import shutil
+import statistics
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import TypeVar
+
+sys.path.insert(0, os.path.dirname(__file__) + "/../tests/support/lab")
+from gateways import Client, create_access_key, loopback_bytes, response_on, start_gateway
+from lab import Lab, run_apart, sh, until
+
+MIB = 1 << 20
+BLOCK = os.urandom(MIB)
+BUCKET = Path("mnt/buckets/bench")
+KEY_RIGHTS = "--export /buckets --as 1000:1000"
+Item = TypeVar("Item")
+
+
+def seconds_of(work: Callable[[Item], object], items: Iterable[Item], threads: int = 1) -> float:
+    began = time.perf_counter()
+    with ThreadPoolExecutor(threads) as pool:
+        list(pool.map(work, items))
+    return time.perf_counter() - began
+
+
+def judge(what: str, value: float, relation: str, target: float) -> bool:
+    is_met = value >= target if relation == ">=" else value < target
+    print(f"{what}: {value:.3g} (target {relation} {target}){'' if is_met else '  MISSED'}")
+    return is_met
+
+
+def put_stream(client: Client, name: str, mebibytes: int) -> None:
+    with client.connect() as connection:
+        connection.sendall(client.sign("PUT", "bench/" + name, mebibytes * MIB))
+        for _ in range(mebibytes):
+            connection.sendall(BLOCK)
+        assert response_on(connection).status == 200
+
+
+def get_stream(client: Client, name: str) -> None:
+    with client.connect() as connection:
+        connection.sendall(client.sign("GET", "bench/" + name))
+        response, block = response_on(connection), bytearray(MIB)
+        while response.readinto(block):
+            pass
+        assert response.status == 200 and not response.length
+
+
+def write_file(name: str, mebibytes: int) -> None:
+    with open(BUCKET / name, "wb", 0) as file:
+        file.writelines([BLOCK] * mebibytes)
+        os.fsync(file.fileno())
+
+
+def read_file(name: str) -> None:
+    with open(BUCKET / name, "rb", 0) as file:
+        block = bytearray(MIB)
+        while file.readinto(block):
+            pass
+
+
+def large(client: Client, scale: int) -> list[bool]:
+    """Each side reads what the other wrote, so neither has it cached. Medians of three rounds."""
+    size, rounds = 512 // scale, []
+    for number in range(3):
+        file, key = [f"file{number}"], [f"key{number}"]
+        rounds.append((seconds_of(lambda name: write_file(name, size), file),
+                       seconds_of(lambda name: put_stream(client, name, size), key),
+                       seconds_of(read_file, key),
+                       seconds_of(lambda name: get_stream(client, name), file)))
+    write, put, read, get = (size / statistics.median(times) for times in zip(*rounds))
+    md5 = 64 / seconds_of(hashlib.md5, [BLOCK] * 64)
+    print(f"MiB/s: write and fsync {write:.0f}, PUT {put:.0f}, read {read:.0f}, GET {get:.0f}; "
+          f"MD5 alone, which the ETag needs, {md5:.0f}")
+    return [judge("PUT against the mount", put / write, ">=", 0.8),
+            judge("GET against the mount", get / read, ">=", 0.8)]
+
+
+def requests_per_second(client: Client, method: str, prefix: str, count: int) -> float:
+    """The requests are signed beforehand, so that this process costs little."""
+    data = BLOCK[:4096]
+    sent, wanted = (data, b"") if method == "PUT" else (b"", data)
+    waiting = [client.sign(method, f"bench/{prefix}/{i}", len(sent)) + sent for i in range(count)]
+    with ExitStack() as stack, selectors.DefaultSelector() as selector:
+        began = time.perf_counter()
+        for _ in range(16):
+            connection = stack.enter_context(client.connect())
+            connection.sendall(waiting.pop())
+            selector.register(connection, selectors.EVENT_READ, (connection, bytearray()))
+        while selector.get_map():
+            ready = selector.select(100)
+            assert ready, "no response"
+            for connection, received in (key.data for key, _ in ready):
+                received += (more := connection.recv(65536))
+                assert more and b"HTTP/1.1 200".startswith(received[:12]), bytes(received)
+                if not received.endswith(b"\r\n\r\n" + wanted):
+                    continue
+                received.clear()
+                if waiting:
+                    connection.sendall(waiting.pop())
+                else:
+                    selector.unregister(connection)
+        return count / (time.perf_counter() - began)
+
+
+@contextmanager
+def seaweedfs() -> Iterator[Client]:
+    peer = Client(18333, ("bench", os.urandom(20).hex()))
+    sh("mkdir -p weed/{master,filer,1,2,3}")
+    Path("weed/s3.json").write_text(json.dumps({"identities": [{
+        "name": "bench", "actions": ["Admin", "Read", "Write", "List"],
+        "credentials": [{"accessKey": peer.key[0], "secretKey": peer.key[1]}]}]}), "ascii")
+    commands = ["master -port=19333 -mdir=master -defaultReplication=002 -volumeSizeLimitMB=256",
+                *(f"volume -port=1808{i} -dir={i} -max=30 -mserver=127.0.0.1:19333" for i in "123"),
+                "filer -port=18888 -master=127.0.0.1:19333 -defaultStoreDir=filer "
+                "-defaultReplicaPlacement=002 -s3 -s3.port=18333 -s3.config=s3.json"]
+    environment = {"PATH": os.environ["PATH"], "AWS_EC2_METADATA_DISABLED": "true"}
+    with ExitStack() as stack, open("/var/log/lumeofs/weed.log", "ab") as log:
+        for command in commands:
+            words = ["weed", "-logdir=.", *command.split(), "-ip=127.0.0.1"]
+            stack.callback(subprocess.Popen(words, cwd="weed", env=environment, stdout=log,
+                                            stderr=log, start_new_session=True).kill)
+        until(lambda: peer.call("PUT", "bench"), 120)
+        until(lambda: peer.call("PUT", "bench/first", BLOCK))
+        sh("for server in 1 2 3; do ls weed/$server/bench_*.dat; done")
+        yield peer
+
+
+def small(client: Client, scale: int) -> list[bool]:
+    print("LumeoFS: data and name are synced on two of three metads before the reply.")
+    print("SeaweedFS: data is in the page caches of three servers, and the name in one filer.")
+    print(sh("weed version").splitlines()[0])
+    verdicts = []
+    with seaweedfs() as peer:
+        for method in ("PUT", "GET"):
+            rounds = [[requests_per_second(one, method, f"small{number}", 4000 // scale)
+                       for one in (client, peer)] for number in range(3)]
+            ours, theirs = map(statistics.median, zip(*rounds))
+            print(f"4 KiB {method}/s: LumeoFS {ours:.0f}, SeaweedFS {theirs:.0f}")
+            verdicts.append(judge(f"{method} against SeaweedFS", ours / theirs, ">=", 1))
+    return verdicts
+
+
+def completion(client: Client, scale: int) -> list[bool]:
+    key, numbers = "bench/joined", range(1, 128 // scale + 1)
+    upload = client.start_upload(key)
+    with ThreadPoolExecutor(10) as pool:
+        etags = list(pool.map(lambda n: client.put_part(key, upload, n, BLOCK * 8), numbers))
+    before = loopback_bytes()
+    client.complete(key, upload, dict(zip(numbers, etags)))
+    moved = (loopback_bytes() - before) / MIB
+    assert (BUCKET / "joined").stat().st_size == len(numbers) * 8 * MIB
+    return [judge(f"MiB on all links to complete {len(numbers) * 8} MiB", moved, "<", 16)]
+
+
+def listing(client: Client, scale: int) -> list[bool]:
+    sizes = (1000, 1_000_000 // scale**2)
+    for size in sizes:
+        (BUCKET / str(size)).mkdir()
+        for number in range(size):
+            os.mknod(f"{BUCKET}/{size}/{number:07}k", 0o644)
+    sh("umount mnt && lumeofs-fuse $LUMEOFS_METADS mnt")
+
+    def page_seconds(size: int, percent: int) -> float:
+        query = {"list-type": 2, "prefix": f"{size}/",
+                 "start-after": f"{size}/{(size - 1000) * percent // 100:07}"}
+        began = time.perf_counter()
+        assert client.call("GET", "bench", query=query).body.count(b"<Key>") == 1000
+        return time.perf_counter() - began
+    rounds = [[page_seconds(size, percent) for size in sizes] for percent in range(100)]
+    few, many = map(statistics.median, zip(*rounds))
+    print(f"ms for 1,000 keys: {few * 1e3:.1f} among {sizes[0]}, {many * 1e3:.1f} among {sizes[1]}")
+    return [judge("time in the large directory against the small", many / few, "<", 1.5)]
+
+
+def memory(client: Client, scale: int) -> list[bool]:
+    gateway = start_gateway(client.port + 1)
+    clients = [Client(client.port + 1, create_access_key(f"--name user{i} {KEY_RIGHTS}"))
+               for i in range(10)]
+    verdicts = []
+    for keys in (1, 10):
+        seconds_of(lambda i: put_stream(clients[i % keys], f"upload{i}", 16 // scale),
+                   range(100), 100)
+        status = Path(f"/proc/{gateway.pid}/status").read_text("ascii")
+        peak = int(re.findall(r"VmHWM:\s*(\d+)", status)[0]) / 1024
+        verdicts.append(judge(f"peak MiB, 100 uploads with {keys} access keys", peak, "<", 512))
+    gateway.terminate()
+    return verdicts
+
+
+def main() -> None:
+    cases = {case.__name__: case for case in (small, large, completion, memory, listing)}
+    parser = argparse.ArgumentParser(prog="scripts/dev bench s3", description=__doc__)
+    parser.add_argument("case", choices=cases)
+    parser.add_argument("--quick", action="store_true", help="small sizes, to try the benchmark")
+    given = parser.parse_args()
+    if given.case == "small" and not shutil.which("weed"):
+        sys.exit("bench: weed is missing; it is in conda-forge's package seaweedfs")
+
+    def measure(lab: Lab) -> None:
+        lab.up(3)
+        sh(f"mkdir -p {BUCKET} && chown -R 1000:1000 mnt/buckets")
+        start_gateway(9801)
+        client = Client(9801, create_access_key(f"--name bench {KEY_RIGHTS}"))
+        sys.exit(0 if all(cases[given.case](client, 8 if given.quick else 1)) else 1)
+    run_apart(measure)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+// KeyPath: the entries that a bucket and key led to at one moment, and the changes of the last one.
+//
+// Parent directories are created only when an object is complete. They are labelled implicit, and
+// only such directories go with their last entry. A PUT that loses its parent this way starts over.
+// Blocking; thread-compatible.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "s3/store/files.h"
+#include "s3/store/label.h"
+
+namespace lumeofs::s3::store {
+
+Status missing_bucket();
+Status data_in_directory();
+Result<FoundEntry> bucket_directory(const Connection& fs, const std::string& bucket);
+// `label` is the entry's own, or only its start.
+ObjectInfo describe_entry(std::string key, const FoundEntry& entry, Label label);
+
+class KeyPath {
+public:
+    // Asks nothing: call locate() next.
+    static Result<KeyPath> parse(Connection fs, const std::string& bucket, const std::string& key);
+    Status locate(bool wants_data = false);
+
+    bool is_directory_key() const { return key_.ends_with('/'); }
+    const FoundEntry& bucket() const { return found_.front(); }
+    const FoundEntry* entry() const;  // of any type; null if there is none
+    Result<ObjectInfo> object() const;
+    uint32_t file_mode() const;  // of a new version, before the umask
+    Status check_put(const Condition& condition) const;
+
+    // The following calls locate the key themselves.
+    // An unnamed file with the group, ACL, policy and quotas of the object.
+    Result<std::unique_ptr<OpenFile>> stage(const Condition& condition);
+    // Errc::again: the guard of `change` may have changed.
+    Result<ObjectInfo> publish(EntryChange change, Label label, const Condition& condition);
+    Status remove(const Condition& condition);
+
+private:
+    KeyPath(Connection fs, std::string key, std::vector<std::string> names)
+        : fs_(std::move(fs)), key_(std::move(key)), names_(std::move(names)) {}
+
+    std::string path(size_t depth) const;  // of so many names
+    const FoundEntry& deepest_parent() const;
+    Status check(const Condition& condition) const;
+    Result<InodeId> make_parents();
+    Result<client::Attr> try_publish(EntryChange change, const Condition& condition);
+    Status try_remove(const Condition& condition);
+    Status remove_empty_parents() const;
+
+    Connection fs_;
+    std::string key_;
+    std::vector<std::string> names_;  // the bucket first
+    std::vector<FoundEntry> found_;   // of the first names
+    bool has_made_parent_ = false;
+};
+
+}  // namespace lumeofs::s3::store

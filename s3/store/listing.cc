@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+// Lists keys in byte order by a depth-first walk. The leader returns each directory in that order
+// from any start, so a page costs the same in a directory of any size.
+#include <sys/stat.h>
+
+#include <algorithm>
+
+#include "s3/store/key_path.h"
+#include "s3/store/names.h"
+#include "s3/store/store.h"
+
+namespace lumeofs::s3::store {
+namespace {
+
+constexpr uint32_t kEtagLabelBytes = 64;
+// A walk holds one page for each level, so pages below this depth are small.
+constexpr ptrdiff_t kDepthOfFullPages = 16;
+constexpr uint32_t kSmallPageEntries = 16;
+constexpr uint32_t kFullPageEntries = 1'024;
+
+class KeyWalk {
+public:
+    KeyWalk(const Connection& fs, const ListRequest& request)
+        : fs_(fs), request_(request), least_(request.after + '\0') {}
+
+    // `base` is the directory's key with its slash, or "" for the bucket.
+    Status visit_directory(const std::string& base, const FoundEntry& directory) {
+        if (!base.empty() && base.starts_with(request_.prefix) && base >= least_)
+            add_object(base, directory);
+        client::SortedRange range{.directory = directory.attr.ino, .label_bytes = kEtagLabelBytes};
+        range.prefix = request_.prefix.substr(std::min(base.size(), request_.prefix.size()));
+        range.limit = std::clamp(request_.limit - count_, 1U, kFullPageEntries - 1) + 1;
+        while (!list_.is_truncated && is_wanted(base)) {
+            if (std::ranges::count(base, '/') > kDepthOfFullPages) range.limit = kSmallPageEntries;
+            range.from = std::max(range.from, start_in(base));
+            const Result<client::SortedPage> page = entries(fs_).read_sorted(range);
+            if (is_gone(page.code())) break;
+            // A list with silent gaps would make a synchronisation delete the copies.
+            if (page.code() == Errc::acces)
+                return Status(Errc::acces, "The directory /" + base + " may not be listed.");
+            LFS_TRY(page);
+            for (const FoundEntry& entry : page->entries) LFS_TRY(visit(base, entry));
+            if (!page->next) break;
+            range.from = *page->next;
+            range.limit = std::min(2 * range.limit, kFullPageEntries);
+        }
+        return {};
+    }
+
+    ObjectList take() { return std::move(list_); }
+
+private:
+    bool is_wanted(const std::string& key) const {
+        return key >= least_ || ((key.empty() || key.ends_with('/')) && least_.starts_with(key));
+    }
+
+    std::string start_in(const std::string& base) const {
+        if (!least_.starts_with(base)) return "";
+        const size_t slash = least_.find('/', base.size());
+        return least_.substr(base.size(),
+                             slash == std::string::npos ? slash : slash + 1 - base.size());
+    }
+
+    Status visit(const std::string& base, const FoundEntry& entry) {
+        const bool is_directory = S_ISDIR(entry.attr.mode);
+        if (list_.is_truncated || (!is_directory && !S_ISREG(entry.attr.mode))) return {};
+        const std::string key = base + entry.sort_key();
+        if (!is_wanted(key) || key.size() > kKeyBytesMax || is_reserved_name(entry.name)) return {};
+        if (const std::string prefix = common_prefix(key, request_); !prefix.empty()) {
+            if (prefix >= least_ && takes(prefix)) list_.prefixes.push_back(prefix);
+            least_ = prefix + std::string(kKeyBytesMax, '\xff');
+            return {};
+        }
+        if (is_directory) return visit_directory(key, entry);
+        add_object(key, entry);
+        return {};
+    }
+
+    void add_object(const std::string& key, const FoundEntry& entry) {
+        Label label = Label::decode_start(entry.label);
+        if (S_ISDIR(entry.attr.mode) && label.kind != Label::Kind::object) return;
+        if (takes(key)) list_.objects.push_back(describe_entry(key, entry, std::move(label)));
+    }
+
+    bool takes(const std::string& key) {
+        list_.is_truncated = count_ == request_.limit;
+        if (list_.is_truncated) return false;
+        ++count_;
+        list_.next = key;
+        return true;
+    }
+
+    const Connection& fs_;
+    const ListRequest& request_;
+    std::string least_;  // smaller keys are skipped
+    uint32_t count_ = 0;
+    ObjectList list_;
+};
+
+}  // namespace
+
+Result<ObjectList> Store::list(const std::string& bucket, const ListRequest& request) const {
+    const std::string base = request.prefix.substr(0, request.prefix.rfind('/') + 1);
+    KeyWalk walk(connection_, request);
+    if (Result<KeyPath> path = KeyPath::parse(connection_, bucket, base)) {
+        LFS_TRY(path->locate());
+        const FoundEntry* top = path->entry();
+        if (top && S_ISDIR(top->attr.mode) && request.limit > 0)
+            LFS_TRY(walk.visit_directory(base, *top));
+    } else {  // no key starts with a prefix that cannot be a path
+        LFS_ASSIGN(const FoundEntry top, bucket_directory(connection_, bucket));
+        if (base.empty() && request.limit > 0) LFS_TRY(walk.visit_directory(base, top));
+    }
+    return walk.take();
+}
+
+}  // namespace lumeofs::s3::store

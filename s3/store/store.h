@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+// Store: S3's buckets and objects as directories and files, with the rights of one connection.
+// It keeps no state outside the cluster, so any number of gateways can serve the same buckets.
+// Blocking; thread-safe. A reader or writer belongs to one thread at a time.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "client/remote/remote_fs.h"
+#include "s3/store/types.h"
+
+namespace lumeofs::s3::store {
+
+// Reads one version of an object, even if a PUT or DELETE replaces it meanwhile.
+class ObjectReader {
+public:
+    virtual ~ObjectReader() = default;
+    virtual const ObjectInfo& info() const = 0;
+    // Short only at the end of the object. Errc::again: a POSIX writer has changed the file.
+    virtual Result<client::ReadData> read(uint64_t offset, uint64_t length) = 0;
+};
+
+// Receives an object or a part. Nothing is visible before commit(); destruction abandons it.
+class ObjectWriter {
+public:
+    virtual ~ObjectWriter() = default;
+    // Copies pieces of any size. It waits while the write buffers are full.
+    virtual Status append(View data) = 0;
+    // Durable and atomic. Errc::inval unless exactly the announced size was appended.
+    virtual Result<ObjectInfo> commit(const std::string& etag, const Headers& headers) = 0;
+};
+
+// Sets the ETag and changes the headers of a completed upload, or refuses it. `object` arrives with
+// the headers of start_upload(); `parts` are the chosen ones, as they are stored.
+using DescribeObject =
+    std::function<Status(const std::vector<PartInfo>& parts, ObjectInfo* object)>;
+
+class Store {
+public:
+    // The buckets are the directories in the root of `connection`.
+    explicit Store(std::shared_ptr<client::RemoteFs> connection);
+
+    Result<std::vector<BucketInfo>> list_buckets() const;
+    Result<BucketInfo> find_bucket(const std::string& bucket) const;
+    Status create_bucket(const std::string& bucket) const;
+    Status remove_bucket(const std::string& bucket) const;
+
+    Result<ObjectInfo> head(const std::string& bucket, const std::string& key) const;
+    Result<std::unique_ptr<ObjectReader>> open(const std::string& bucket,
+                                               const std::string& key) const;
+    // A key that ends with '/' is a directory, and must have size 0.
+    Result<std::unique_ptr<ObjectWriter>> put(const std::string& bucket,
+                                              const std::string& key,
+                                              uint64_t size,
+                                              const Condition& condition) const;
+    // Keeps the ETag, and shares the data where it can. Requires: open() of this connection.
+    Result<ObjectInfo> copy(ObjectReader& source,
+                            const std::string& bucket,
+                            const std::string& key,
+                            const Headers& headers,
+                            const Condition& condition) const;
+    // A missing object is no error.
+    Status remove(const std::string& bucket,
+                  const std::string& key,
+                  const Condition& condition) const;
+    Result<ObjectList> list(const std::string& bucket, const ListRequest& request) const;
+
+    // Returns the upload's id.
+    Result<std::string> start_upload(const std::string& bucket,
+                                     const std::string& key,
+                                     const Headers& headers) const;
+    // To copy a part, append what a reader returns: its ETag needs the data anyway.
+    Result<std::unique_ptr<ObjectWriter>> put_part(const UploadName& upload,
+                                                   uint32_t number,
+                                                   uint64_t size) const;
+    Result<PartList> list_parts(const UploadName& upload, uint32_t after, uint32_t limit) const;
+    // `parts` have a number and an ETag. A repeat succeeds while the object is unchanged.
+    Result<ObjectInfo> complete_upload(const UploadName& upload,
+                                       const std::vector<PartInfo>& parts,
+                                       const Condition& condition,
+                                       const DescribeObject& describe) const;
+    Status abort_upload(const UploadName& upload) const;
+    Result<UploadList> list_uploads(const std::string& bucket,
+                                    const ListRequest& request,
+                                    const std::string& after_id) const;
+    // Aborts the uploads of all buckets that got no part since `before_ns`, and counts them.
+    Result<uint64_t> expire_uploads(int64_t before_ns) const;
+
+private:
+    std::shared_ptr<client::RemoteFs> connection_;
+};
+
+}  // namespace lumeofs::s3::store

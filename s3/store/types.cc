@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "s3/store/types.h"
+
+namespace lumeofs::s3::store {
+
+constexpr int kFirstFaultCode = 50'000;  // above every Errc; these codes stay inside the gateway
+
+Status failure(Fault fault, std::string_view message) {
+    return {static_cast<Errc>(kFirstFaultCode + static_cast<int>(fault)), message};
+}
+
+std::optional<Fault> fault_of(const Status& status) {
+    const int number = static_cast<int>(status.code()) - kFirstFaultCode;
+    if (number < 0 || number > UINT8_MAX) return std::nullopt;
+    return static_cast<Fault>(number);
+}
+
+}  // namespace lumeofs::s3::store
