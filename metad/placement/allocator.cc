@@ -7,6 +7,7 @@
 #include <unordered_map>
 
 #include "common/base/limits.h"
+#include "metad/placement/rings.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -26,17 +27,55 @@ std::vector<size_t> groups_of(const std::vector<Candidate>& candidates, Name nam
     return groups;
 }
 
-// Index of a draw weighted by free space among `pool` (indices into candidates).
-size_t draw(const std::vector<Candidate>& candidates, const std::vector<size_t>& pool, Prng& prng) {
+// One of `pool` (indices into candidates), drawn by weight.
+template <typename Weight>
+size_t draw(const std::vector<size_t>& pool, Weight weight_of, Prng& prng) {
     uint64_t sum = 0;
-    for (size_t index : pool) sum += candidates[index].free_bytes / kBlockSize + 1;
+    for (size_t index : pool) sum += weight_of(index);
     uint64_t point = prng.below(sum);
     for (size_t index : pool) {
-        const uint64_t weight = candidates[index].free_bytes / kBlockSize + 1;
+        const uint64_t weight = weight_of(index);
         if (point < weight) return index;
         point -= weight;
     }
     return pool.back();
+}
+
+size_t draw_next(const std::vector<Candidate>& candidates,
+                 std::vector<size_t> pool,
+                 const std::vector<size_t>& holders,
+                 Prng& prng) {
+    const auto free_blocks = [&](size_t i) { return candidates[i].free_bytes / kBlockSize + 1; };
+    const auto is_favored = [&](size_t i) { return candidates[i].free_bytes == kFavoredBytes; };
+    if (candidates.size() <= kUnrestrictedServersMax || std::ranges::any_of(pool, is_favored))
+        return draw(pool, free_blocks, prng);
+
+    double free = 0, total = 1;
+    std::vector<NodeId> eligible;
+    for (size_t i : pool) {
+        free += static_cast<double>(candidates[i].free_bytes);
+        total += static_cast<double>(candidates[i].total_bytes);
+        eligible.push_back(candidates[i].node);
+    }
+    std::vector<NodeId> staying;  // a chunk that changes its class starts a new set
+    for (size_t i : holders) {
+        if (!candidates[i].lacks_class || candidates[pool[0]].lacks_class)
+            staying.push_back(candidates[i].node);
+    }
+    if (!staying.empty()) {
+        const std::vector<NodeId> near = ring_neighbors(staying, eligible);
+        std::erase_if(
+            pool, [&](size_t i) { return !std::ranges::binary_search(near, candidates[i].node); });
+    }
+    // Some servers are in more sets than their size warrants. The correction is steep so that they
+    // still fill evenly, and capped so that a new server is not flooded.
+    const auto corrected = [&](size_t i) {
+        const double usual = static_cast<double>(candidates[i].total_bytes + 1) * free / total;
+        const double lead = static_cast<double>(candidates[i].free_bytes) / usual - 1;
+        const double factor = std::clamp(1 + 25 * lead, 0.125, 1.25);
+        return static_cast<uint64_t>(static_cast<double>(free_blocks(i)) * factor);
+    };
+    return draw(pool, corrected, prng);
 }
 
 }  // namespace
@@ -53,9 +92,11 @@ std::vector<NodeId> choose_nodes(const std::vector<Candidate>& candidates,
     std::vector<size_t> on_host(candidates.size());
     std::vector<size_t> used(candidates.size());  // by zone
     std::vector<size_t> open;
+    std::vector<size_t> holders;
     for (size_t i = 0; i < candidates.size(); ++i) {
         const bool held = std::find(taken.begin(), taken.end(), candidates[i].node) != taken.end();
         if (held) {
+            holders.push_back(i);
             ++used[zones[i]];
             ++on_host[hosts[i]];
         } else if (takes_a_chunk(candidates[i])) {
@@ -66,14 +107,16 @@ std::vector<NodeId> choose_nodes(const std::vector<Candidate>& candidates,
     while (chosen.size() < count && !open.empty()) {
         // Where every zone has one, doubling up beats having fewer replicas.
         const auto rank = [&](size_t i) {
-            return std::tuple(used[zones[i]], on_host[hosts[i]], candidates[i].silent);
+            return std::tuple(
+                used[zones[i]], on_host[hosts[i]], candidates[i].silent, candidates[i].lacks_class);
         };
         const auto best = rank(std::ranges::min(open, {}, rank));
         std::vector<size_t> pool;
         for (size_t index : open) {
             if (rank(index) == best) pool.push_back(index);
         }
-        const size_t pick = draw(candidates, pool, prng);
+        const size_t pick = draw_next(candidates, std::move(pool), holders, prng);
+        holders.push_back(pick);
         chosen.push_back(candidates[pick].node);
         ++used[zones[pick]];
         ++on_host[hosts[pick]];

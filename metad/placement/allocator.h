@@ -4,7 +4,8 @@
 //
 // Rules, in order: only usable nodes (lease live, not leaving, room for a chunk above the reserve);
 // the failure zones with the fewest replicas, and within them the hosts with the fewest;
-// those that are not silent; then the emptier the likelier, by
+// those that are not silent; those with space in the chunk's storage class; in a large cluster,
+// neighbors of the other holders (rings.h); then the emptier the likelier, by
 // weighted draw, so that nodes fill evenly and a node that was just added is not hit by every new
 // chunk. The first member is the primary: so primaries spread as the replicas do.
 // single-thread; deterministic for a given Prng.
@@ -25,10 +26,14 @@ struct Candidate {
     uint64_t total_bytes = 0;
     uint64_t free_bytes = 0;  // above the node's own reserve
     bool usable = false;
-    bool awaited = false;   // not usable, but it may soon be, and have room
-    bool silent = false;    // it may be dead: a write would wait for the end of its lease
-    std::string host = {};  // "" = a host of its own
+    bool awaited = false;      // not usable, but it may soon be, and have room
+    bool silent = false;       // it may be dead: a write would wait for the end of its lease
+    std::string host = {};     // "" = a host of its own
+    bool lacks_class = false;  // it has no space in the chunk's storage class
 };
+
+// As free_bytes: the node is chosen before all that are equally well spread.
+inline constexpr uint64_t kFavoredBytes = UINT64_MAX;
 
 // Up to `count` distinct nodes, best spread first; fewer if there are not so many. `taken` are
 // nodes that hold a replica already: never chosen, their zones count as used.

@@ -5,6 +5,8 @@
 #include <cmath>
 #include <tuple>
 
+#include "metad/placement/rings.h"
+
 namespace lumeofs::metad {
 
 std::optional<NodeId> surplus_member(const std::vector<Holder>& members,
@@ -22,8 +24,11 @@ std::optional<NodeId> surplus_member(const std::vector<Holder>& members,
     }
     const auto worth = [&](const Holder& one) {
         const auto [in_zone, on_host] = domains.crowding(nodes, one.node);
-        return std::tuple(
-            one.standing, nodes.size() - in_zone, nodes.size() - on_host, one.free_bytes);
+        return std::tuple(one.standing,
+                          nodes.size() - in_zone,
+                          nodes.size() - on_host,
+                          !one.lacks_class,
+                          one.free_bytes);
     };
     const Holder& first =
         *std::min_element(members.begin(), members.end(), [&](const Holder& a, const Holder& b) {
@@ -95,6 +100,33 @@ bool Loads::costs_zone(const std::vector<NodeId>& members, const Move& move) con
     return shares_zone(move.to) && !shares_zone(move.from);
 }
 
+bool Loads::is_downhill(const Move& move, uint64_t bytes) const {
+    return loads_.contains(move.from) && loads_.contains(move.to) &&
+           excess(loads_.at(move.from)) - excess(loads_.at(move.to)) > static_cast<double>(bytes);
+}
+
+// The nodes that may take the place of `from`. The result can include `from` itself.
+std::vector<NodeId> Loads::successors(const std::vector<NodeId>& members,
+                                      NodeId from,
+                                      const std::vector<NodeId>& targets) const {
+    std::vector<NodeId> eligible{from}, others = members;
+    std::erase(others, from);
+    for (NodeId to : targets) {
+        if (loads_.contains(to) && std::ranges::count(members, to) == 0) eligible.push_back(to);
+    }
+    const auto worsens = [&](NodeId to) { return domains_.worsens(members, from, to); };
+    if (loads_.size() <= kUnrestrictedServersMax || others.empty()) {
+        std::erase_if(eligible, worsens);
+        return eligible;
+    }
+    for (;;) {  // testing only the neighbors is much cheaper than testing all
+        std::vector<NodeId> near = ring_neighbors(others, eligible);
+        const auto unfit = std::ranges::find_if(near, worsens);
+        if (unfit == near.end()) return near;
+        std::erase(eligible, *unfit);
+    }
+}
+
 // A move counts only if the gap between its two nodes is larger than the chunk. Each move then
 // lowers the sum of the squares of all excesses, so that a rebalance ends.
 std::optional<Loads::Move> Loads::best_move(const std::vector<NodeId>& members,
@@ -104,13 +136,15 @@ std::optional<Loads::Move> Loads::best_move(const std::vector<NodeId>& members,
     double widest = static_cast<double>(bytes) + 0.5;
     for (NodeId from : members) {
         const auto source = loads_.find(from);
-        if (bytes == 0 || source == loads_.end() || excess(source->second) <= 0) continue;
-        for (NodeId to : targets) {
-            const auto target = loads_.find(to);
-            if (target == loads_.end() || excess(target->second) >= 0) continue;
-            const double gap = excess(source->second) - excess(target->second);
-            if (gap <= widest || std::count(members.begin(), members.end(), to) != 0) continue;
-            if (domains_.worsens(members, from, to)) continue;
+        if (bytes == 0 || source == loads_.end()) continue;
+        for (NodeId to : successors(members, from, targets)) {
+            const Load& target = loads_.at(to);
+            const double gap = excess(source->second) - excess(target);
+            const bool is_direct = excess(source->second) > 0 && excess(target) < 0;
+            // Data reaches a server only through its neighbors, which are then refilled in turn.
+            const bool is_relayed =
+                loads_.size() > kUnrestrictedServersMax && gap > 0.015 * source->second.held;
+            if (gap <= widest || !(is_direct || is_relayed)) continue;
             widest = gap;
             best = {from, to};
         }

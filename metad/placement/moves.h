@@ -21,6 +21,7 @@ struct Holder {
     std::string zone = {};
     uint64_t free_bytes = 0;
     std::string host = {};
+    bool lacks_class = false;  // it has no disk of the chunk's storage class
 };
 
 // The member that leaves a chunk that has more members than `wanted`. A member that is online goes
@@ -48,8 +49,11 @@ public:
     bool is_even() const;
     uint64_t excess_bytes() const;
     std::pair<double, double> least_and_most_used() const;  // 0 to 1
+    // `from` is above its share by more than `to`, even after it has passed on so many bytes.
+    bool is_downhill(const Move& move, uint64_t bytes) const;
     bool costs_zone(const std::vector<NodeId>& members, const Move& move) const;
     // The move of this chunk that evens the loads most, to one of `targets`, and keeps its spread.
+    // In a large cluster, the target is a neighbor of the other members (rings.h).
     std::optional<Move> best_move(const std::vector<NodeId>& members,
                                   uint64_t bytes,
                                   const std::vector<NodeId>& targets) const;
@@ -60,6 +64,9 @@ private:
         double total = 0, held = 0;
     };
     double excess(const Load& load) const { return load.held - held_ * load.total / total_; }
+    std::vector<NodeId> successors(const std::vector<NodeId>& members,
+                                   NodeId from,
+                                   const std::vector<NodeId>& targets) const;
 
     std::map<NodeId, Load> loads_;
     FailureDomains domains_;

@@ -86,3 +86,16 @@ TEST_CASE("no room is an answer, too few nodes are a matter of time") {
     CHECK(code({node(1, "", 9), node(2, "", 0), restarting}) == Errc::unavailable);
     CHECK(code({node(1, "", 0), node(2, "", 0), restarting}) == Errc::nospc);
 }
+
+TEST_CASE("a storage class is preferred, but costs neither a replica nor a zone") {
+    std::vector<Candidate> nodes = {
+        node(1, "a", 1), node(2, "a", 1), node(3, "b", 1), node(4, "b", 900), node(5, "c", 900)};
+    nodes[3].lacks_class = nodes[4].lacks_class = true;
+    Prng prng(1);
+    for (int i = 0; i < 50; ++i) {
+        const auto chosen = choose_nodes(nodes, 3, {}, prng);
+        REQUIRE(chosen.size() == 3);
+        CHECK(std::ranges::count(chosen, NodeId{3}) == 1);
+        CHECK(chosen.back() == NodeId{5});
+    }
+}
