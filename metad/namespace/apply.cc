@@ -9,6 +9,7 @@
 #include "common/base/cluster_time.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
+#include "metad/namespace/due_queue.h"
 #include "metad/namespace/format.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/ops/revert.h"
@@ -55,6 +56,7 @@ Reply dispatch(OpContext& ctx, const wire::CommandOpUnion& op) {
         case wire::CommandOp::ApplySwap: return swap_in(ctx, *op.AsApplySwap());
         case wire::CommandOp::ApplyShard: return move_shard(ctx, *op.AsApplyShard());
         case wire::CommandOp::ApplyWanted: return set_wanted(ctx, *op.AsApplyWanted());
+        case wire::CommandOp::ApplyDue: return update_due(ctx.t, *op.AsApplyDue());
         case wire::CommandOp::ApplyRelink: return relink(ctx, *op.AsApplyRelink());
         case wire::CommandOp::ApplyCredentials:
             return save_credentials(ctx, *op.AsApplyCredentials());
@@ -164,7 +166,9 @@ Bytes apply(Tables& t, LogIndex index, View command) {
         t.db.fail(known.code(), known.text());  // nothing of this transaction is committed
         return {};
     }
+    const CommandStart start = begin_noting(t);
     Reply reply = decoded ? apply_command(t, index.value, *decoded) : reply_error(Errc::corrupt);
+    queue_noted(t, start);
     Bytes encoded = wire::encode<wire::MetaReply>(reply);
     state.history = checksum_seeded(encoded, state.history ^ index.value);
     return encoded;

@@ -117,8 +117,9 @@ constexpr Rule kRules[] = {
      "SELECT c.id, coalesce(n.n,0) FROM chunk c LEFT JOIN (SELECT chunk, count(*) n,"
      " sum(role=4) families FROM chunk_node"
      " GROUP BY chunk) n ON n.chunk=c.id WHERE coalesce(n.n,0)<>"
-     "length(c.members)/8 + (c.joiner<>0) + length(c.absent)/8"
-     " OR length(c.members)/8 - c.member_count<>coalesce(n.families,0)"
+     "c.member_count + coalesce(n.families,0) + (c.joiner<>0) + length(c.absent)/8"
+     " OR length(c.members)/8 - c.member_count NOT BETWEEN 0 AND 2"
+     " OR coalesce(substr(c.members,c.member_count*8+1,8)>zeroblob(8),0)<>coalesce(n.families,0)"
      " OR (c.member_count=0)<>(c.state=3)"},
     // I21
     {"chunk {} in state {} has shards without being coded, or is coded without shards",
@@ -185,6 +186,15 @@ constexpr Rule kLateRules[] = {
      "SELECT ino, -rdev FROM inode WHERE rdev<0 AND flags&0x100=0"},
     {"I22: session {} has ended, but has a loan of account {}",
      "SELECT session, account FROM quota_loan WHERE session NOT IN (SELECT id FROM session)"},
+    {"I38: the count of due chunks for reason {} and class {} is wrong",
+     "SELECT reason, class FROM (SELECT reason, class, chunks FROM due_count UNION ALL"
+     " SELECT reason, class, -1 FROM due_chunk WHERE chunk IN (SELECT id FROM chunk))"
+     " GROUP BY 1, 2 HAVING sum(chunks)<>0"},
+    {"I38: the count of chunks with {} copies is wrong",
+     "SELECT copies, 0 FROM (SELECT copies, chunks FROM copy_tally UNION ALL SELECT wanted, -1"
+     " FROM chunk UNION ALL SELECT length(nodes)/8-k+1, -1 FROM stripe WHERE blocks<>0)"
+     " WHERE copies>0 AND 0 NOT IN (SELECT copies FROM copy_tally) GROUP BY 1"
+     " HAVING sum(chunks)<>0"},
     {"I23: young entry {} is not in the trash",
      "SELECT entry, 0 FROM young_trash WHERE entry NOT IN (SELECT entry FROM trash)"},
 };
@@ -286,6 +296,8 @@ std::vector<std::string> broken_invariants(Db& db) {
     if (LateTables(db).exist()) {
         for (const Rule& rule : kLateRules) check_rule(db, rule, &broken);
     }
+    if (LateTables late(db); !HoldingTable(late).is_consistent())
+        broken.emplace_back("I39: the digests of the holdings differ from the chunks' nodes");
     check_tree(db, &broken);
     check_sums(db, &broken);
     db.exec("DROP TABLE temp.links");

@@ -86,6 +86,7 @@ wire::ChunkGrantT grant_of(const ChunkRow& row) {
     grant.origin = row.origin.value;
     grant.origin_to = row.origin_to;
     grant.family = row.family.value;
+    grant.storage_class = row.storage_class.value;
     if (row.family) grant.branch = (row.owner ? row.owner : row.last_owner).value;
     if (row.reached.sequence != 0) grant.reached = to_wire_ptr(row.reached);
     return grant;

@@ -25,8 +25,9 @@ InodeRow make_spare_holder(OpContext& ctx) {
 std::optional<ChunkRow> take_spare(OpContext& ctx, ChunkId id, const InodeRow& file) {
     Tables& t = ctx.t;
     const std::optional<ChunkRow> before = t.chunks.load(id);
+    const Policy policy = policy_of(t, file.ino);
     if (!before || !before->marks.empty() || before->reached.sequence != 0 || before->origin ||
-        before->wanted != policy_of(t, file.ino).replicas)
+        before->wanted != policy.replicas || before->storage_class != policy.hot_class)
         return std::nullopt;
     std::optional<InodeRow> holder = t.inodes.load(before->owner);
     if (!holder || holder->ino == file.ino || holder->nlink != 0 || holder->size != 0 ||

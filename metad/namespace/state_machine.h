@@ -17,6 +17,7 @@
 #include "common/base/limits.h"
 #include "common/base/result.h"
 #include "metad/consensus/replicated_state.h"
+#include "metad/namespace/due_queue.h"
 #include "metad/namespace/state_reads.h"
 
 namespace lumeofs {
@@ -54,6 +55,7 @@ class StateMachine final : public ReplicatedState,
                            public FileReads,
                            public TreeReads,
                            public ChunkReads,
+                           public DueReads,
                            public ClusterReads,
                            public MirrorReads {
 public:

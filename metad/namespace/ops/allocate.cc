@@ -102,7 +102,9 @@ ChunkRow new_chunk(OpContext& ctx, const InodeRow& row, const wire::PlacementT& 
     chunk.id = ctx.t.state.next_chunk();
     chunk.epoch = make_epoch(ctx.t.state.cluster.generation, 1);
     for (uint64_t member : placement.members) chunk.members.push_back(NodeId{member});
-    chunk.wanted = policy_of(ctx.t, row.ino).replicas;
+    const Policy policy = policy_of(ctx.t, row.ino);
+    chunk.wanted = policy.replicas;
+    chunk.storage_class = policy.hot_class;
     chunk.owner = row.ino;
     chunk.index = placement.index;
     return chunk;

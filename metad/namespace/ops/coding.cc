@@ -140,10 +140,13 @@ Reply set_wanted(OpContext& ctx, const wire::ApplyWantedT& op) {
     for (size_t i = 0; i < std::min(op.chunks.size(), op.wanted.size()); ++i) {
         if (ctx.rows_used() + 2 > kMaxRowsPerCommand) break;
         const std::optional<ChunkRow> before = ctx.t.chunks.load(ChunkId{op.chunks[i]});
-        if (!before || before->is_coded() || op.wanted[i] == 0 || op.wanted[i] > kMaxReplicas)
+        const bool sets_class = i < op.classes.size();
+        if (!before || before->is_coded() != (op.wanted[i] == 0) || op.wanted[i] > kMaxReplicas ||
+            (before->is_coded() && !sets_class))
             continue;
         ChunkRow after = *before;
         after.wanted = op.wanted[i];
+        if (sets_class) after.storage_class = {op.classes[i]};
         ctx.t.chunks.update(*before, after);
         ++changed;
     }

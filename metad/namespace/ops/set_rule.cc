@@ -60,12 +60,17 @@ Status set_span(std::optional<Nanos>& span, std::optional<std::string_view> text
 Status set_policy(Tables& t, RuleRow& rule, std::optional<std::string_view> text) {
     rule.policy.reset();
     if (!text) return Status();
-    LFS_ASSIGN(rule.policy, parse_policy(*text));
+    LFS_ASSIGN(rule.policy,
+               t.format().has(Feature::storage_classes) ? parse_policy(*text)
+                                                        : parse_format_2_policy(*text));
     const auto chunkds = std::ranges::count_if(t.nodes.all(), [](const NodeRow& node) {
         return node.state != static_cast<uint8_t>(wire::NodeState::removed);
     });
-    const uint32_t replicas = rule.policy->replicas, least = t.state.cluster.min_write_replicas;
-    if (rule.policy->is_coded() || (replicas >= least && replicas <= chunkds)) return Status();
+    const uint32_t least = t.state.cluster.min_write_replicas;
+    const auto fits = [&](uint32_t count) {
+        return count == 0 || (count >= least && count <= chunkds);
+    };
+    if (fits(rule.policy->replicas) && fits(rule.policy->cold_replicas)) return Status();
     return Status(Errc::inval,
                   fmt::format("expected {} (min_write_replicas) to {} (the chunkds) replicas; "
                               "found '{}'",
@@ -214,6 +219,8 @@ Policy policy_of(Tables& t, InodeId ino) {
     if (policy.replicas == 0) policy.replicas = std::max(1u, t.state.cluster.default_replicas);
     // The policy may be older than the growth of the cluster.
     policy.replicas = std::max(policy.replicas, t.state.cluster.min_write_replicas);
+    if (policy.cold_replicas != 0)
+        policy.cold_replicas = std::max(policy.cold_replicas, t.state.cluster.min_write_replicas);
     return policy;
 }
 
@@ -238,6 +245,7 @@ Reply set_rule(OpContext& ctx, InodeRow row, std::string_view name, std::optiona
     touch(row, ctx.now_ns);
     ctx.t.inodes.update(row);
     ctx.t.rules.save(rule);
+    if (rule.policy != before.policy) ctx.t.due.save_walk({row.ino, ctx.index});
     return reply_attr(row);
 }
 

@@ -50,7 +50,8 @@ NodeId family_key(ChunkId family) { return NodeId{~family.value}; }
 
 Bytes pack_members(const ChunkRow& row) {
     std::vector<NodeId> values = row.members;
-    if (row.family) values.emplace_back(row.family.value);
+    if (row.family || row.storage_class) values.emplace_back(row.family.value);
+    if (row.storage_class) values.emplace_back(row.storage_class.value);
     return pack_nodes(values);
 }
 
@@ -63,6 +64,20 @@ std::vector<std::pair<NodeId, uint32_t>> roles_of(const ChunkRow& row) {
     if (row.family) roles.emplace_back(family_key(row.family), kFamily);
     std::sort(roles.begin(), roles.end());
     return roles;
+}
+
+void update_holdings(HoldingTable& holdings,
+                     ChunkId id,
+                     const std::vector<std::pair<NodeId, uint32_t>>& before,
+                     const std::vector<std::pair<NodeId, uint32_t>>& after) {
+    for (const auto& role : after) {
+        if (role.second != kFamily && !std::binary_search(before.begin(), before.end(), role))
+            holdings.add(role.first, id, role.second == kMember);
+    }
+    for (const auto& role : before) {
+        if (role.second != kFamily && !std::binary_search(after.begin(), after.end(), role))
+            holdings.remove(role.first, id, role.second == kMember);
+    }
 }
 
 uint64_t is_short(const ChunkRow& row) { return row.members.size() < row.wanted ? 1 : 0; }
@@ -134,8 +149,16 @@ void MapTable::remove(InodeId ino, uint32_t index) {
     recent_.forget({ino.value, index});
 }
 
-ChunkTable::ChunkTable(Db& db, Totals& totals, StripeTable& stripes)
-    : totals_(totals),
+ChunkTable::ChunkTable(Db& db,
+                       DueTable& due,
+                       CopyTally& tally,
+                       HoldingTable& holdings,
+                       Totals& totals,
+                       StripeTable& stripes)
+    : due_(due),
+      tally_(tally),
+      holdings_(holdings),
+      totals_(totals),
       stripes_(stripes),
       select_(db, "SELECT " CHUNK_COLUMNS " FROM chunk c WHERE id=?1"),
       insert_(db,
@@ -195,6 +218,10 @@ std::vector<ChunkRow> ChunkTable::collect(Statement::Cursor cursor) {
         row.epoch = cursor.id<Epoch>(1);
         row.state = static_cast<uint8_t>(cursor.u32(2));
         row.members = unpack_nodes(cursor.blob(3));
+        if (row.members.size() > cursor.u64(16) + 1) {
+            row.storage_class = {row.members.back().value};
+            row.members.pop_back();
+        }
         if (row.members.size() > cursor.u64(16)) {
             row.family = ChunkId{row.members.back().value};
             row.members.pop_back();
@@ -244,11 +271,32 @@ void ChunkTable::insert(const ChunkRow& row) {
                 row.origin_to,
                 row.kept);
     for (const auto& [node, role] : roles_of(row)) put_node_.run(node, row.id, role);
+    tally_.add(row.id, row.wanted, 1);
+    due_.notes.chunks.emplace_back(row.id, ChangeNotes::Kind::other);
+    update_holdings(holdings_, row.id, {}, roles_of(row));
     ++totals_.chunks;
     totals_.under_replicated += is_short(row);
 }
 
+void ChunkTable::note_change(const ChunkRow& before, const ChunkRow& after) {
+    if (after.wanted != before.wanted) {
+        tally_.add(after.id, before.wanted, -1);
+        tally_.add(after.id, after.wanted, 1);
+    }
+    // A shard moves with a new epoch.
+    const bool has_moved =
+        after.is_coded() ? after.epoch != before.epoch : after.members != before.members;
+    if (after.storage_class != before.storage_class) {
+        due_.notes.chunks.emplace_back(after.id, ChangeNotes::Kind::reclassified);
+    } else if (after.wanted != before.wanted || after.references != before.references ||
+               after.owner != before.owner || after.origin != before.origin ||
+               after.reached != before.reached || (after.storage_class && has_moved)) {
+        due_.notes.chunks.emplace_back(after.id, ChangeNotes::Kind::other);
+    }
+}
+
 void ChunkTable::update(const ChunkRow& before, const ChunkRow& after) {
+    note_change(before, after);
     recent_.forget({after.id.value});
     update_.run(after.id,
                 after.epoch,
@@ -280,10 +328,15 @@ void ChunkTable::update(const ChunkRow& before, const ChunkRow& after) {
             put_node_.run(role.first, after.id, role.second);
         }
     }
+    update_holdings(holdings_, after.id, old_roles, new_roles);
     totals_.under_replicated += is_short(after) - is_short(before);
 }
 
 void ChunkTable::set_reached(ChunkId id, const WriteName& reached) {
+    const std::optional<ChunkRow> before = load(id);
+    const bool is_first = before && before->reached.sequence == 0;
+    due_.notes.chunks.emplace_back(
+        id, is_first ? ChangeNotes::Kind::first_written : ChangeNotes::Kind::written);
     reach_.run(id, pack_name(reached));
     if (ChunkRow* recent = recent_.find({id.value})) recent->reached = reached;
 }
@@ -292,6 +345,9 @@ void ChunkTable::remove(const ChunkRow& row) {
     recent_.forget({row.id.value});
     delete_.run(row.id);
     for (const auto& [node, role] : roles_of(row)) delete_node_.run(node, row.id);
+    tally_.add(row.id, row.wanted, -1);
+    due_.replace(due_.load(row.id), {row.id, Due::none});
+    update_holdings(holdings_, row.id, roles_of(row), {});
     --totals_.chunks;
     totals_.under_replicated -= is_short(row);
 }
@@ -363,6 +419,14 @@ std::optional<wire::Holdings> ChunkTable::holdings(NodeId node,
     }
     while (shard != shards.end()) found.add(*shard++);
     return found.count > count ? std::nullopt : std::optional(found);
+}
+
+void ChunkTable::build_holdings(ChunkId after) {
+    for (const ChunkId id : holdings_.extend(after)) {
+        if (const auto row = load(id)) update_holdings(holdings_, id, {}, roles_of(*row));
+        for (const NodeId node : StripeTable::holders(stripes_.load(id).value_or(StripeRow())))
+            holdings_.add(node, id);
+    }
 }
 
 GarbageTable::GarbageTable(Db& db, Totals& totals)

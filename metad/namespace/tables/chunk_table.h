@@ -10,7 +10,8 @@
 // Packed columns of a chunk, all u64: members, absent: nodes; marks: epoch, truncate_to for each;
 // reached: epoch, incarnation, sequence, or empty.
 // From cluster format 2 on, a chunk's family follows its `member_count` members, and chunk_node
-// indexes it with role 4 under the complement of the family's ID.
+// indexes it with role 4 under the complement of the family's ID. From format 3 on, a storage class
+// may follow the family, which is then stored even if it is 0.
 // single-thread: the metad loop.
 #pragma once
 
@@ -84,7 +85,12 @@ public:
         "CREATE INDEX chunk_absent ON chunk_node(node, chunk) WHERE role=3";
     static constexpr const char* kCreateOverfull =
         "CREATE INDEX chunk_overfull ON chunk(id) WHERE wanted < member_count + (joiner<>0)";
-    ChunkTable(Db& db, Totals& totals, StripeTable& stripes);
+    ChunkTable(Db& db,
+               DueTable& due,
+               CopyTally& tally,
+               HoldingTable& holdings,
+               Totals& totals,
+               StripeTable& stripes);
     std::optional<ChunkRow> load(ChunkId id);
     void insert(const ChunkRow& row);
     void update(const ChunkRow& before, const ChunkRow& after);
@@ -104,10 +110,15 @@ public:
     std::vector<ChunkRow> page_overfull(ChunkId after, uint32_t limit);
     std::vector<ChunkRow> page_marked(size_t marks, ChunkId after, uint32_t limit);
     std::optional<wire::Holdings> holdings(NodeId node, ChunkId after, ChunkId end, uint32_t count);
+    void build_holdings(ChunkId after);  // one step: see holding_table.h
 
 private:
     std::vector<ChunkRow> collect(Statement::Cursor cursor);
+    void note_change(const ChunkRow& before, const ChunkRow& after);
 
+    DueTable& due_;
+    CopyTally& tally_;
+    HoldingTable& holdings_;
     Totals& totals_;
     StripeTable& stripes_;
     Statement select_;

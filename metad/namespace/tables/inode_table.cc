@@ -13,8 +13,10 @@ bool InodeRow::is_dir() const { return S_ISDIR(mode); }
 bool InodeRow::is_regular() const { return S_ISREG(mode); }
 bool InodeRow::is_symlink() const { return S_ISLNK(mode); }
 
-InodeTable::InodeTable(Db& db, History& history, TreeTable& tree, XattrTable& xattrs)
-    : history_(history),
+InodeTable::InodeTable(
+    Db& db, ChangeNotes& notes, History& history, TreeTable& tree, XattrTable& xattrs)
+    : notes_(notes),
+      history_(history),
       tree_(tree),
       xattrs_(xattrs),
       select_(db, "SELECT * FROM inode WHERE ino=?1"),
@@ -119,6 +121,12 @@ void InodeTable::before_change(InodeId ino, const InodeRow* after) {
     history_.keep_inode(*before);
     tree_.charge(&*before, after);
     if (before->is_dir() && (!after || after->parent != before->parent)) ++shape_;
+    if (!after || (after->chunks == 0 && !after->is_dir())) return;
+    if (after->parent != before->parent) notes_.inodes.emplace_back(ino, before->parent);
+    if (after->is_dir()) return;
+    if (after->has(InodeFlags::kTrashed) != before->has(InodeFlags::kTrashed))
+        notes_.inodes.emplace_back(ino, InodeId{});
+    if (after->size > before->size) notes_.resized.push_back({ino, before->size, after->size});
 }
 
 void InodeTable::insert(const InodeRow& row) {

@@ -16,6 +16,7 @@
 
 namespace lumeofs::metad {
 
+struct ChangeNotes;
 class History;
 class TreeTable;
 class XattrTable;
@@ -71,7 +72,7 @@ public:
         " truncate_generation INTEGER, is_inline INTEGER, parent INTEGER, last_cookie INTEGER,"
         " chunks INTEGER, dead_ranges INTEGER, taken INTEGER, flags INTEGER, blocks INTEGER,"
         " born INTEGER)";
-    InodeTable(Db& db, History& history, TreeTable& tree, XattrTable& xattrs);
+    InodeTable(Db& db, ChangeNotes& notes, History& history, TreeTable& tree, XattrTable& xattrs);
     std::optional<InodeRow> load(InodeId ino);
     // Also one that only the trash has. Without its ACL.
     std::optional<InodeRow> load_any(InodeId ino);
@@ -87,6 +88,7 @@ public:
 private:
     void before_change(InodeId ino, const InodeRow* after);
 
+    ChangeNotes& notes_;
     History& history_;
     TreeTable& tree_;
     XattrTable& xattrs_;

@@ -18,6 +18,18 @@ public:
     static constexpr const char* kCreate =
         "CREATE TABLE chunk_user(chunk INTEGER, ino INTEGER, idx INTEGER,"
         " PRIMARY KEY(chunk, ino, idx)) WITHOUT ROWID;"
+        "CREATE TABLE copy_tally(copies INTEGER PRIMARY KEY, chunks INTEGER);"
+        "CREATE TABLE due_chunk(chunk INTEGER PRIMARY KEY, reason INTEGER, at INTEGER,"
+        " misplaced INTEGER, stamp INTEGER, class INTEGER) WITHOUT ROWID;"
+        "CREATE INDEX due_order ON due_chunk(reason, at, chunk);"
+        "CREATE TABLE due_count(reason INTEGER, class INTEGER, chunks INTEGER,"
+        " PRIMARY KEY(reason, class)) WITHOUT ROWID;"
+        "CREATE TABLE due_node(node INTEGER PRIMARY KEY, layout INTEGER, position INTEGER);"
+        "CREATE TABLE due_walk(ino INTEGER PRIMARY KEY, stamp INTEGER, position INTEGER,"
+        " died INTEGER);"
+        "CREATE INDEX due_walk_order ON due_walk(stamp);"
+        "CREATE TABLE holding(node INTEGER, ids INTEGER, copies INTEGER, sum INTEGER,"
+        " PRIMARY KEY(node, ids)) WITHOUT ROWID;"
         "CREATE TABLE orphan_holder(ino INTEGER, session INTEGER,"
         " PRIMARY KEY(ino, session)) WITHOUT ROWID;"
         "CREATE TABLE orphan_quota(ino INTEGER, level INTEGER, dir INTEGER,"
@@ -25,6 +37,9 @@ public:
         "CREATE TABLE quota_loan(session INTEGER, account INTEGER, inodes INTEGER,"
         " PRIMARY KEY(session, account)) WITHOUT ROWID;"
         "CREATE INDEX quota_loan_account ON quota_loan(account, session, inodes);"
+        "CREATE TABLE rule_class(ino INTEGER PRIMARY KEY, hot_class INTEGER, cold_class INTEGER,"
+        " cold_replicas INTEGER);"
+        "CREATE INDEX rule_class_replicas ON rule_class(cold_replicas);"
         "CREATE TABLE young_trash(entry INTEGER PRIMARY KEY)";
 
     explicit LateTables(Db& db)

@@ -153,6 +153,7 @@ struct ChunkRow {
     std::optional<StripeRow> stripe;  // if it is coded
     // The first ancestor of a copy-on-write chunk; else 0. Its replicas salt checksums with it.
     ChunkId family = {};
+    StorageClass storage_class = {};  // wanted; only the holders know where their copies are
 
     ChunkId family_id() const { return family ? family : id; }
     bool is_coded() const { return state == static_cast<uint8_t>(wire::ChunkState::coded); }

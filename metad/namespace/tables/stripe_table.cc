@@ -37,8 +37,10 @@ std::vector<NodeId> unpack_nodes(View bytes) {
     return nodes;
 }
 
-StripeTable::StripeTable(Db& db)
-    : select_(db, "SELECT * FROM stripe WHERE id=?1"),
+StripeTable::StripeTable(Db& db, CopyTally& tally, HoldingTable& holdings)
+    : tally_(tally),
+      holdings_(holdings),
+      select_(db, "SELECT * FROM stripe WHERE id=?1"),
       of_chunk_(db, "SELECT * FROM stripe WHERE chunk=?1"),
       insert_(db, "INSERT INTO stripe VALUES(?1,?2,?3,?4,?5,?6,?7,?8)"),
       delete_(db, "DELETE FROM stripe WHERE id=?1"),
@@ -69,6 +71,7 @@ std::optional<StripeRow> StripeTable::of_chunk(ChunkId chunk) {
 
 void StripeTable::save(const StripeRow& row) {
     if (const auto before = load(row.id)) remove(*before);
+    if (!row.is_job()) tally_.add(row.chunk, row.m() + 1, 1);
     insert_.run(row.id,
                 row.chunk,
                 row.k,
@@ -77,12 +80,19 @@ void StripeTable::save(const StripeRow& row) {
                 row.sealed,
                 row.joiner,
                 row.moving);
-    for (NodeId node : holders(row)) put_shard_.run(node, row.id);
+    for (NodeId node : holders(row)) {
+        put_shard_.run(node, row.id);
+        holdings_.add(node, row.id);
+    }
 }
 
 void StripeTable::remove(const StripeRow& row) {
     delete_.run(row.id);
-    for (NodeId node : holders(row)) delete_shard_.run(node, row.id);
+    if (!row.is_job()) tally_.add(row.chunk, row.m() + 1, -1);
+    for (NodeId node : holders(row)) {
+        delete_shard_.run(node, row.id);
+        holdings_.remove(node, row.id);
+    }
 }
 
 std::vector<ChunkId> StripeTable::of_node(NodeId node, ChunkId after, ChunkId end, uint32_t limit) {

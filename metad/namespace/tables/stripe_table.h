@@ -10,6 +10,8 @@
 #include <vector>
 
 #include "metad/namespace/sqlite/db.h"
+#include "metad/namespace/tables/due_table.h"
+#include "metad/namespace/tables/holding_table.h"
 #include "metad/namespace/tables/rows.h"
 
 namespace lumeofs::metad {
@@ -25,7 +27,7 @@ public:
         "CREATE UNIQUE INDEX stripe_chunk ON stripe(chunk);"
         "CREATE INDEX stripe_unfinished ON stripe(id) WHERE blocks=0 OR joiner<>0;"
         "CREATE TABLE shard(node INTEGER, stripe INTEGER, PRIMARY KEY(node, stripe)) WITHOUT ROWID";
-    explicit StripeTable(Db& db);
+    StripeTable(Db& db, CopyTally& tally, HoldingTable& holdings);
     std::optional<StripeRow> load(ChunkId id);
     std::optional<StripeRow> of_chunk(ChunkId chunk);
     void save(const StripeRow& row);
@@ -36,6 +38,8 @@ public:
     static std::vector<NodeId> holders(const StripeRow& row);  // with the joiner
 
 private:
+    CopyTally& tally_;
+    HoldingTable& holdings_;
     Statement select_;
     Statement of_chunk_;
     Statement insert_;

@@ -134,9 +134,16 @@ inline constexpr TableOrder kIndexOrder[] = {
 
 inline constexpr TableOrder kLateOrder[] = {
     {"chunk_user", "chunk, ino, idx"},
+    {"copy_tally", "copies"},
+    {"due_chunk", "chunk"},
+    {"due_count", "reason, class"},
+    {"due_node", "node"},
+    {"due_walk", "ino"},
+    {"holding", "node, ids"},
     {"orphan_holder", "ino, session"},
     {"orphan_quota", "ino, level"},
     {"quota_loan", "session, account"},
+    {"rule_class", "ino"},
     {"young_trash", "entry"},
 };
 
@@ -149,17 +156,17 @@ struct Tables {
           history(db, state, snapshots, inodes),
           past(db),
           tree(db, inodes, holds),
-          rules(db, inodes),
+          rules(db, inodes, late),
           trash(db, late),
-          inodes(db, history, tree, xattrs),
+          inodes(db, due.notes, history, tree, xattrs),
           inline_data(db, history),
           orphans(db),
           growers(db),
-          dentries(db, history),
+          dentries(db, due.notes, history),
           xattrs(db, history),
           map(db, chunk_users),
-          stripes(db),
-          chunks(db, state.totals, stripes),
+          stripes(db, tally, holdings),
+          chunks(db, due, tally, holdings, state.totals, stripes),
           garbage(db, state.totals),
           cleanup(db),
           sessions(db, state.totals),
@@ -195,6 +202,9 @@ struct Tables {
     QuotaWatch quota_watch;
     LateTables late{db};
     ChunkUserTable chunk_users{late};
+    DueTable due{late};
+    CopyTally tally{late};
+    HoldingTable holdings{late};
     HoldTable holds{late};
     LoanTable loans{late};
     StateTable state_row;
