@@ -60,12 +60,16 @@ struct MetadService::Leadership {
                  [this](const wire::OrderT& order, const Result<uint32_t>& blocks) {
                      if (order.kind == wire::OrderKind::measure_sharing)
                          return housekeeper.weights().measured(ChunkId{order.grant->chunk}, blocks);
+                     if (order.kind == wire::OrderKind::place) {
+                         const ChunkId chunk{order.grant->chunk};
+                         return housekeeper.classes().ended(chunk, order.number, blocks);
+                     }
                      const ChunkId stripe{order.stripe->id};
                      planner.ended(stripe, order.number, blocks);
                      housekeeper.shards().ended(stripe, order.number, blocks);
                  }}),
           housekeeper(*leader, configs, sessions.recovery()),
-          planner(*leader, configs),
+          planner(*leader, configs, housekeeper.classes()),
           strays(*leader, copies, housekeeper.shards()),
           follower(*leader),
           quick(loop),

@@ -12,6 +12,7 @@
 #include "common/wire/codec.h"
 #include "metad/service/chunks/copy_checks.h"
 #include "metad/service/leader/addresses.h"
+#include "metad/service/leader/class_space.h"
 #include "metad/service/leader/cluster_settings.h"
 #include "metad/service/leader/preload.h"
 #include "metad/service/registration.h"
@@ -73,6 +74,8 @@ void note_figures(const wire::HeartbeatT& op, LiveNode* node) {
     node->chunks = op.chunks;
     node->last_volume = op.last_volume;
     node->used_bytes = op.used_bytes;
+    node->class_layout = op.class_layout;
+    node->displaced.insert(op.displaced.begin(), op.displaced.end());
     node->lost_chunks = op.lost_chunks;
     node->damaged_copies = op.damaged_copies;
     node->lost = op.lost;
@@ -83,10 +86,7 @@ void note_figures(const wire::HeartbeatT& op, LiveNode* node) {
     node->slow = !op.disks.empty() && std::ranges::all_of(op.disks, [](const auto& disk) {
         return disk->failed || disk->slow;
     });
-    const auto is_full = [](const auto& disk) {
-        return !disk->failed && disk->free_bytes < kChunkSize;
-    };
-    if (std::ranges::none_of(op.disks, is_full)) node->full = false;
+    if (has_class_with_room(node->disks)) node->full = false;
 }
 
 }  // namespace
@@ -157,7 +157,7 @@ void NodeService::dispatch(const std::shared_ptr<RpcPeer>& peer,
     } else if (const auto* members = request.op.AsReportMembers()) {
         configs_.report_members(*members, answer);
     } else if (const auto* join = request.op.AsJoinDone()) {
-        configs_.join_done(*join, [this, answer](const wire::ConfigReplyT& reply) {
+        joins_.report(*join, [this, answer](const wire::ConfigReplyT& reply) {
             answer(reply);
             events_.joined();
         });
@@ -242,7 +242,7 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
         reply.keys = leader_.passes.give(peer->hello(), nullptr);
         LFS_LOG(info, "chunkd {} registered, incarnation {}", id.value, incarnation.value);
         responder.reply_ok(wire::encode<wire::RegisterReply>(reply));
-        events_.beat();
+        events_.fence_progress();
     });
 }
 
@@ -309,6 +309,7 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     if (node->last_beat == 0) node->here_since = now;
     node->last_beat = now;
     node->refused.clear();  // that was another one with its number
+    const uint64_t next_fence = node->acked_fence + 1;
     node->acked_fence = std::max(node->acked_fence, op.acked_fence);
     node->given_up = false;
     note_figures(op, node);
@@ -349,7 +350,8 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     }
     give_orders(*node, &reply);
     responder.reply_ok(wire::encode<wire::HeartbeatReply>(reply));
-    events_.beat();
+    if (op.acked_fence >= next_fence && fence_in_force(leader_, next_fence))
+        events_.fence_progress();
 }
 
 // It is acknowledged once it is committed, because this leader may be stopping too.
@@ -360,7 +362,7 @@ void NodeService::take_goodbye(LiveNode& node, Bytes reply, const Responder& res
         responder.reply_ok(is_saved ? reply
                                     : error_of<wire::HeartbeatReply>(Errc::not_leader, "", {}, ""));
     });
-    events_.beat();
+    events_.fence_progress();
 }
 
 // The state of its disks, and that it was stopped cleanly, until it registers again.

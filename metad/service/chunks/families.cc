@@ -16,7 +16,7 @@ std::vector<Candidate> favor(const std::set<NodeId>& nodes, std::vector<Candidat
     if (planted_bug("metad.family_scatters")) return candidates;
     for (Candidate& one : candidates) {
         if (nodes.contains(one.node) && has_space_for_family(one.free_bytes, one.total_bytes))
-            one.free_bytes = UINT64_MAX;
+            one.free_bytes = kFavoredBytes;
     }
     return candidates;
 }
@@ -32,7 +32,7 @@ std::vector<Candidate> favor_relatives(Leader& leader,
         const auto copy = planned.find(other.id);
         if (copy != planned.end() && !copy->second.is_coded) nodes.insert(copy->second.to);
     }
-    return favor(nodes, std::move(candidates));
+    return favor(nodes, for_class(leader, row.storage_class, std::move(candidates)));
 }
 
 std::vector<ChunkRow> newest_in_family(Leader& leader, const ChunkRow& row) {

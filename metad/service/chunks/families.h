@@ -6,7 +6,7 @@
 #include <set>
 #include <vector>
 
-#include "metad/service/leader/leader.h"
+#include "metad/service/chunks/class_placement.h"
 
 namespace lumeofs::metad {
 
@@ -21,7 +21,7 @@ std::vector<ChunkRow> newest_in_family(Leader& leader, const ChunkRow& row);
 
 // choose_nodes() then takes one of `nodes`, unless that would cost a failure domain.
 std::vector<Candidate> favor(const std::set<NodeId>& nodes, std::vector<Candidate> candidates);
-// Favors the nodes that hold or are getting a replica of a relative.
+// Within the chunk's class, favors the nodes that hold or are getting a replica of a relative.
 std::vector<Candidate> favor_relatives(Leader& leader,
                                        const ChunkRow& row,
                                        std::vector<Candidate> candidates);

@@ -19,10 +19,10 @@ Status place_chunks(Leader& leader,
                     Placements* placements) {
     if (indices.empty()) return Status();
     const size_t least = std::max(1u, leader.state.cluster().min_write_replicas);
-    const uint32_t wanted = leader.state.policy_of(like).replicas;
-    const auto candidates = leader.candidates();
+    const Policy policy = leader.state.policy_of(like);
+    const auto candidates = for_class(leader, policy.hot_class, leader.candidates());
     for (uint32_t index : indices) {
-        auto placed = place_chunk(candidates, wanted, least, leader.prng);
+        auto placed = place_chunk(candidates, policy.replicas, least, leader.prng);
         if (placed.code() == Errc::nospc && request_space(leader))
             return Status(Errc::unavailable, "space is being reclaimed");
         LFS_ASSIGN(const auto members, std::move(placed));
@@ -39,6 +39,7 @@ void place_copies(Leader& leader, InodeId ino, Placements* placements) {
         auto frozen = leader.state.chunk_at(ino, placement->index);
         if (frozen && frozen->origin) frozen = leader.state.any_chunk(frozen->origin);
         if (!frozen) continue;
+        frozen->storage_class = leader.state.policy_of(ino).hot_class;  // that of the copy
         const auto members = place_near(favor_relatives(leader, *frozen, leader.candidates()),
                                         placement->members.size(),
                                         frozen->members,

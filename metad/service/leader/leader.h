@@ -53,6 +53,14 @@ struct ServiceSettings {
     std::shared_ptr<ExportRules> exports = std::make_shared<ExportRules>();
     uint32_t group = 0;
     std::shared_ptr<ClusterView> cluster = {};  // null: the own state, of group 0
+    uint64_t counted_chunks_max = 20'000;       // by a rebalance (balancer.h)
+};
+
+// The progress of moves between storage classes.
+struct ClassMoves {
+    uint64_t due = 0;                          // chunks that are known to need a move
+    uint64_t moved = 0, moved_bytes = 0;       // under this leader; the bytes of all copies
+    std::map<StorageClass, uint64_t> waiting;  // chunks for which their class has no space
 };
 
 class Leader : public SharedLifetime<Leader> {
@@ -82,6 +90,7 @@ public:
     DiskRoom disk;  // of this metad
     SpacePressure pressure;
     Pace pace;
+    ClassMoves class_moves;
     Passes passes{*this};
     LeaseLengths lease_lengths{*this};
     std::shared_ptr<RequestStats> requests;  // of all leaderships of this process

@@ -3,12 +3,15 @@
 
 #include "common/base/words.h"
 #include "metad/namespace/records/upkeep.h"
+#include "metad/service/chunks/class_placement.h"
 
 namespace lumeofs::metad {
 namespace {
 
 constexpr uint32_t kCountedAtOnce = 500;
 constexpr uint32_t kWeighedAtOnce = 100;
+constexpr uint32_t kSearchedAtOnce = 300;
+constexpr Nanos kReportLag = 2 * kMinute;
 
 }  // namespace
 
@@ -38,6 +41,12 @@ Loads Balancer::empty_loads() const {
     return loads;
 }
 
+Loads Balancer::reported_loads() const {
+    Loads loads = empty_loads();
+    for (const auto& [id, node] : leader_.nodes) loads.add_copy(id, node.used_bytes);
+    return loads;
+}
+
 std::vector<ChunkRow> Balancer::next_page(bool settled) {
     if (!is_wanted()) {
         round_.reset();
@@ -45,25 +54,77 @@ std::vector<ChunkRow> Balancer::next_page(bool settled) {
     }
     if (!is_wanted() || !hindrance().empty()) return {};
     Loads empty = empty_loads();
-    if (!round_ || round_->counted.nodes() != empty.nodes()) round_ = Round{std::move(empty)};
+    if (!round_ || round_->counted.nodes() != empty.nodes()) {
+        round_ = Round{std::move(empty)};
+        last_excess_bytes_ = UINT64_MAX;
+    }
     Round& round = *round_;
+    if (!settled) round.busy_at = leader_.loop.now();
     if (round.stage == Round::counting) {
-        if (settled) count(round);
+        if (leader_.state.totals().chunks > leader_.settings.counted_chunks_max) {
+            start_from_reports(round);
+        } else if (settled) {
+            count(round);
+        }
     } else if (round.stage == Round::moving) {
-        auto page = round.scan.all(leader_.state, kWeighedAtOnce);
-        if (page.is_loading) return {};
+        // Among many servers, only a few percent of the chunks can move to a given one.
+        const bool is_cheap = round.is_reported && weights_.empty();
+        auto page = round.scan.all(leader_.state, is_cheap ? kSearchedAtOnce : kWeighedAtOnce);
+        if (page.is_loading || (round.is_reported && !weights_.measure(page.rows))) return {};
+        if (round.is_reported) round.counted = reported_loads();
         if (!page.rows.empty() && !loads_.is_even()) return std::move(page.rows);
         round.stage = Round::waiting;
-    } else if (round.stage == Round::waiting && settled && round.moves > 0) {
-        round_.reset();
     } else if (round.stage == Round::waiting && settled) {
-        round.stage = Round::ending;
-        const record::Rebalance finished{
-            .finished_at = leader_.loop.wall_now(),
-            .chunks_moved = leader_.pace.tally({Purpose::rebalance}).done};
-        leader_.propose(finished.save(), [this](const Status&) { round_.reset(); });
+        end(round);
     }
     return {};
+}
+
+void Balancer::start_from_reports(Round& round) {
+    loads_ = reported_loads();
+    uint64_t bytes = 0, chunks = 1;
+    for (const auto& [id, node] : leader_.nodes) {
+        bytes += node.used_bytes;
+        chunks += node.chunks;
+    }
+    mean_chunk_bytes_ = std::max<uint64_t>(1, bytes / chunks);
+    const uint64_t excess = loads_.excess_bytes();
+    const bool has_gained = excess < std::exchange(last_excess_bytes_, excess) / 20 * 19;
+    round.is_reported = true;
+    round.scan.restart();
+    round.stage = has_gained ? Round::moving : Round::waiting;
+}
+
+void Balancer::end(Round& round) {
+    if (round.moves > 0) {
+        if (!round.is_reported || leader_.loop.now() - round.busy_at >= kReportLag)
+            round = Round{empty_loads()};
+        return;
+    }
+    round.stage = Round::ending;
+    const record::Rebalance finished{.finished_at = leader_.loop.wall_now(),
+                                     .chunks_moved = leader_.pace.tally({Purpose::rebalance}).done};
+    leader_.propose(finished.save(), [this](const Status&) { round_.reset(); });
+}
+
+std::optional<Loads::Move> Balancer::best_move(const ChunkRow& row, std::vector<NodeId> targets) {
+    if (loads_.is_even()) return std::nullopt;
+    // A chunk keeps its class, and does not go where that is fuller.
+    if (const StorageClass wanted = row.storage_class) {
+        double fullest = 0;
+        for (const NodeId node : row.holders())
+            fullest = std::max(fullest, used_share(class_space(leader_, node, wanted)));
+        std::erase_if(targets, [&](NodeId node) {
+            const ClassSpace space = class_space(leader_, node, wanted);
+            return !takes_moves(space) || used_share(space) > fullest;
+        });
+    }
+    const uint64_t bytes = weights_.moved_bytes(row);
+    const auto move = loads_.best_move(row.holders(), bytes, targets);
+    // Other volumes may have closed the gap since the round began.
+    if (move && round_->is_reported && !round_->counted.is_downhill(*move, bytes))
+        return std::nullopt;
+    return move;
 }
 
 void Balancer::count(Round& round) {
@@ -88,6 +149,7 @@ void Balancer::passed(const ChunkRow& row, const std::optional<Loads::Move>& mov
     round_->scan.advance_to(row.id);
     if (!move) return;
     ++round_->moves;
+    round_->busy_at = leader_.loop.now();
     loads_.apply(*move, weights_.moved_bytes(row));
 }
 

@@ -3,8 +3,10 @@
 // once more while the mover moves some, and waits for these moves. The rebalance is done after a
 // round that moved nothing.
 //
-// It counts from the metadata, not from the disks: a copy that has moved keeps its old space for a
-// day. A new leader, or a node that comes or goes, begins a new round.
+// A large volume starts at once from the totals in the heartbeats. These include other volumes and
+// drop a moved replica only after a minute, so its rounds are minutes apart, and the last is the
+// one that gains little. A small volume is counted from the metadata, which takes seconds.
+// A new leader, or a node that comes or goes, begins a new round.
 // single-thread: the metad loop.
 #pragma once
 
@@ -24,6 +26,7 @@ public:
     // Does one step. The chunks to look at now, if it is the time for that. `settled`: no move is
     // under way.
     std::vector<ChunkRow> next_page(bool settled);
+    std::optional<Loads::Move> best_move(const ChunkRow& row, std::vector<NodeId> targets);
     void passed(const ChunkRow& row, const std::optional<Loads::Move>& move);
 
     // Of the last whole count, as if the moves that were begun were done.
@@ -38,14 +41,20 @@ private:
         enum { counting, moving, waiting, ending } stage = counting;
         ChunkScan scan = {};
         uint64_t chunks = 0, bytes = 0, moves = 0;
+        bool is_reported = false;  // `counted` then follows the heartbeats
+        Nanos busy_at = 0;         // when a move was last under way
     };
     Loads empty_loads() const;
+    Loads reported_loads() const;
+    void start_from_reports(Round& round);
     void count(Round& round);
+    void end(Round& round);
 
     Leader& leader_;
     std::optional<Round> round_;
     ChunkWeights weights_{leader_};
     Loads loads_;
+    uint64_t last_excess_bytes_ = UINT64_MAX;  // as reported before the previous round
     uint64_t mean_chunk_bytes_ = kChunkSize;
 };
 

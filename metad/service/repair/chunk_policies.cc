@@ -2,15 +2,35 @@
 #include "metad/service/repair/chunk_policies.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 namespace lumeofs::metad {
 
+static StorageClass faster_class(StorageClass a, StorageClass b) {
+    return std::ranges::max(a, b, {}, [](StorageClass one) {
+        return std::tuple(one == kSsd, one && one != kHdd, one.value);
+    });
+}
+
 Policy stronger_policy(const Policy& a, const Policy& b) {
-    const uint32_t replicas = std::max(a.replicas, b.replicas);
-    if (!a.is_coded() || !b.is_coded()) return {.replicas = std::max({replicas, a.m + 1, b.m + 1})};
-    const Policy& safer = (a.m != b.m ? a.m > b.m : a.k < b.k) ? a : b;
-    return {replicas, safer.k, safer.m, std::max(a.cold, b.cold)};
+    Policy both{.replicas = std::max(a.replicas, b.replicas),
+                .hot_class = faster_class(a.hot_class, b.hot_class)};
+    const uint32_t cold_copies = std::max({a.cold_replicas, b.cold_replicas, a.m + 1, b.m + 1});
+    if (!a.has_cold_stage() || !b.has_cold_stage()) {
+        both.replicas = std::max(both.replicas, cold_copies);
+        return both;
+    }
+    both.cold = std::max(a.cold, b.cold);
+    both.cold_class = faster_class(a.cold_class, b.cold_class);
+    if (a.is_coded() && b.is_coded()) {
+        const Policy& safer = (a.m != b.m ? a.m > b.m : a.k < b.k) ? a : b;
+        both.k = safer.k;
+        both.m = safer.m;
+    } else {
+        both.cold_replicas = cold_copies;
+    }
+    return both;
 }
 
 bool ChunkPolicies::refresh(const ChunkRow& row) {

@@ -21,7 +21,8 @@ struct ChunkPolicy {
     Nanos changed = 0;
 };
 
-// Survives as many failures as either policy. Requires: both have their number of replicas.
+// Survives as many failures as either policy, on the faster class: ssd, then custom ones, then hdd.
+// Requires: both have their number of replicas.
 Policy stronger_policy(const Policy& a, const Policy& b);
 
 class ChunkPolicies {
@@ -32,6 +33,9 @@ public:
 
     // Reads the next page of a widely shared chunk. False: call it again, in a later task.
     bool refresh(const ChunkRow& row);
+    bool needs_refresh(const ChunkRow& row) const {
+        return row.references >= kUsersPerPage && !refreshed_.contains(row.id);
+    }
     // Nothing if no file counts, or if the chunk is widely shared and was not refreshed.
     std::optional<ChunkPolicy> of(const ChunkRow& row) const;
 

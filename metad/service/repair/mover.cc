@@ -27,7 +27,7 @@ bool costs_zone(const std::vector<Candidate>& all,
 
 bool Mover::has_work() const {
     const Nanos now = leader_.loop.now();
-    return balancer_.is_wanted() || spreader_.is_running() ||
+    return balancer_.is_wanted() || spreader_.is_running() || classes_.has_work() ||
            std::any_of(drains_.begin(), drains_.end(), [now](const auto& one) {
                return one.second.rests_until <= now;
            });
@@ -45,6 +45,10 @@ void Mover::finish_moves(Changes* changes) {
     const auto page = overfull_scan_.overfull(leader_.state, kMovesPerPage);
     if (page.is_loading) return;
     if (page.rows.empty() && !overfull_scan_.is_mid_pass()) relieved_.clear();
+    if (!overfull_scan_.is_mid_pass()) {
+        repeats_orders_ = leader_.loop.now() >= next_repeat_;
+        if (repeats_orders_) next_repeat_ = leader_.loop.now() + kBeat / 2;
+    }
     overfull_scan_.advance_or_restart(page);
     for (const ChunkRow& row : page.rows) finish_move(row, changes);
 }
@@ -58,11 +62,16 @@ void Mover::finish_move(const ChunkRow& row, Changes* changes) {
     if (!configs_.in_force(row) || leader_.nodes.is_lost(row)) return;
     wire::ConfigChangeT change = change_of(row);
     if (row.joiner) {
-        if (leader_.nodes.usable(row.joiner)) return leader_.order_fill(row);
+        if (leader_.nodes.usable(row.joiner)) {
+            if (repeats_orders_) leader_.order_fill(row);
+            return;
+        }
         change.joiner = 0;
     } else {
+        // A full command would drop the change, and the choice of the leaving member with it.
+        if (relieved_.contains(row.id) && changes->list.size() >= 3 * kMovesPerPage) return;
         std::vector<Holder> members;
-        for (NodeId node : row.members) members.push_back(holder(node, row.id));
+        for (NodeId node : row.members) members.push_back(holder(node, row));
         const auto goes =
             surplus_member(members, row.wanted, leader_.state.cluster().min_write_replicas);
         if (!goes) return;
@@ -78,13 +87,15 @@ void Mover::finish_move(const ChunkRow& row, Changes* changes) {
     changes->list.push_back(std::move(change));
 }
 
-Holder Mover::holder(NodeId id, ChunkId chunk) const {
+Holder Mover::holder(NodeId id, const ChunkRow& chunk) const {
     if (!leader_.nodes.heard(id)) {
         const bool gone = leader_.state_of(id) == wire::NodeState::offline;
         return {id, gone ? Holder::gone : Holder::expected_back};
     }
     const LiveNode& node = leader_.nodes.at(id);
     Holder result{id, Holder::well, "", node.free_bytes};
+    result.lacks_class =
+        chunk.storage_class && class_space(node.disks, chunk.storage_class).disks == 0;
     for (const NodeRow& row : leader_.node_rows()) {
         if (row.id != id) continue;
         result.zone = row.zone;
@@ -92,7 +103,8 @@ Holder Mover::holder(NodeId id, ChunkId chunk) const {
     }
     if (leader_.is_in_maintenance(id)) result.standing = Holder::in_maintenance;
     if (node.full) result.standing = Holder::full;
-    if (relieved_.contains(chunk) && relieved_.at(chunk) == id) result.standing = Holder::relieved;
+    if (relieved_.contains(chunk.id) && relieved_.at(chunk.id) == id)
+        result.standing = Holder::relieved;
     if (leader_.is_decommissioning(id)) result.standing = Holder::leaving;
     return result;
 }
@@ -118,28 +130,40 @@ void Mover::begin_moves(Changes* changes) {
     for (const auto& [id, node] : leader_.nodes) {
         if (leader_.nodes.usable(id) && !node.slow_chunks.empty()) relieve_slow(node, changes);
     }
+    classes_.step([&](const ChunkRow& row, NodeId from, NodeId to) {
+        return !can_move(row, to) || replace(row, {from, to}, {Purpose::conversion}, changes);
+    });
     rebalance(changes);
     spread(changes);
+}
+
+// The chunk is whole, and nothing else is happening to it.
+bool Mover::can_move(const ChunkRow& row, NodeId to) const {
+    const auto is_drained = [this](NodeId node) { return leader_.is_drained(node); };
+    if (std::ranges::any_of(row.holders(), is_drained)) return false;
+    if (const auto& stripe = row.stripe)
+        return shards_.is_at_rest(*stripe) && shards_.online(*stripe) == stripe->width();
+    return count_heard(row) == row.wanted && row.wanted < kMaxReplicas && is_at_rest(row) &&
+           leader_.nodes.knows_removed(to, row.id);
+}
+
+// False: the pace does not allow it now.
+bool Mover::replace(const ChunkRow& row,
+                    const Loads::Move& move,
+                    Purpose purpose,
+                    Changes* changes) {
+    if (row.stripe) return shards_.move(row, move.from, move.to, purpose);
+    if (!add_joiner(row, move.to, purpose, changes)) return false;
+    relieved_[row.id] = move.from;
+    return true;
 }
 
 void Mover::spread(Changes* changes) {
     if (balancer_.is_wanted()) spreader_.move_everything();
     if (!relatives_.empty()) return;
     const auto move = [&](const ChunkRow& row, NodeId from, NodeId to) {
-        const auto is_drained = [this](NodeId node) { return leader_.is_drained(node); };
-        if (std::ranges::any_of(row.holders(), is_drained)) return true;
-        if (const auto& stripe = row.stripe) {
-            if (!shards_.is_at_rest(*stripe) || shards_.online(*stripe) < stripe->width())
-                return true;
-            if (!shards_.move(row, from, to, {Purpose::spread})) return false;
-            queue_relatives(row, {from, to}, spreader_.is_unlimited());
-            return true;
-        }
-        if (count_heard(row) != row.wanted || row.wanted >= kMaxReplicas || !is_at_rest(row) ||
-            !leader_.nodes.knows_removed(to, row.id))
-            return true;
-        if (!add_joiner(row, to, {Purpose::spread}, changes)) return false;
-        relieved_[row.id] = from;
+        if (!can_move(row, to)) return true;
+        if (!replace(row, {from, to}, {Purpose::spread}, changes)) return false;
         queue_relatives(row, {from, to}, spreader_.is_unlimited());
         return true;
     };
@@ -267,10 +291,13 @@ bool Mover::hand_over(const ChunkRow& row, Changes* changes) {
 }
 
 bool Mover::add_joiner(const ChunkRow& row, NodeId to, Purpose purpose, Changes* changes) {
-    const Pace::Copy copy{row.members[0], to, row.length, purpose};
-    if (!leader_.pace.allows(copy, leader_.loop.now())) return false;
+    Pace::Copy copy{row.members[0], to, row.length, purpose};
+    copy.length = row.length;
+    if (changes->joiners >= kMovesPerPage || !leader_.pace.allows(copy, leader_.loop.now()))
+        return false;
     leader_.pace.begin(row.id, copy, leader_.loop.now());
     wire::ConfigChangeT change = change_of(row);
+    ++changes->joiners;
     change.joiner = to.value;
     change.raise_epoch = false;
     changes->list.push_back(std::move(change));
@@ -290,9 +317,8 @@ void Mover::rebalance(Changes* changes) {
         if (row.stripe) continue;
         const bool whole = row.members.size() == row.wanted && count_heard(row) == row.wanted;
         std::optional<Loads::Move> move;
-        if (whole && row.wanted < kMaxReplicas && is_at_rest(row) && !balancer_.loads().is_even()) {
-            move = balancer_.loads().best_move(row.members, weights().moved_bytes(row), places);
-        }
+        if (whole && row.wanted < kMaxReplicas && is_at_rest(row))
+            move = balancer_.best_move(row, places);
         if (move && !leader_.nodes.knows_removed(move->to, row.id)) return;
         if (move && !add_joiner(row, move->to, {Purpose::rebalance}, changes)) return;
         if (move) relieved_[row.id] = move->from;
@@ -305,10 +331,8 @@ void Mover::rebalance(Changes* changes) {
 bool Mover::rebalance_shards(const ChunkRow& row, const std::vector<NodeId>& places) {
     const StripeRow& stripe = *row.stripe;
     std::optional<Loads::Move> move;
-    if (shards_.is_at_rest(stripe) && shards_.online(stripe) == stripe.width() &&
-        !balancer_.loads().is_even()) {
-        move = balancer_.loads().best_move(stripe.nodes, weights().moved_bytes(row), places);
-    }
+    if (shards_.is_at_rest(stripe) && shards_.online(stripe) == stripe.width())
+        move = balancer_.best_move(row, places);
     if (move && !shards_.move(row, move->from, move->to, {Purpose::rebalance})) return false;
     if (move) queue_relatives(row, *move, true);
     balancer_.passed(row, move);

@@ -6,6 +6,7 @@
 //                 it gets a further copy
 //   rebalance     copies move from fuller nodes to emptier ones (balancer.h)
 //   spread        unasked: replicas that share a zone or host move apart (spreader.h)
+//   class         a holder without space in the chunk's storage class is replaced (class_mover.h)
 //
 // A move begins with a joiner, and ends when the chunk has a member too many and one goes. So no
 // chunk has a copy less on its way. Chunks between the two steps are found by an index of the
@@ -17,7 +18,7 @@
 #include "metad/service/chunks/config_service.h"
 #include "metad/service/leader/chunk_scan.h"
 #include "metad/service/repair/balancer.h"
-#include "metad/service/repair/shard_keeper.h"
+#include "metad/service/repair/class_mover.h"
 #include "metad/service/repair/spreader.h"
 
 namespace lumeofs::metad {
@@ -25,6 +26,7 @@ namespace lumeofs::metad {
 struct Changes {
     std::vector<wire::ConfigChangeT> list;
     std::set<uint64_t> to_tell;  // chunks whose primaries are to hear of it at once
+    uint32_t joiners = 0;        // added by the mover
 };
 
 class Mover {
@@ -43,6 +45,7 @@ public:
     uint64_t exposed_chunks() const { return spreader_.exposed(); }
     ChunkWeights& weights() { return balancer_.weights(); }
     ShardKeeper& shards() { return shards_; }
+    ClassMover& classes() { return classes_; }
 
 private:
     struct Follower {
@@ -57,11 +60,13 @@ private:
     };
 
     void finish_move(const ChunkRow& row, Changes* changes);
-    Holder holder(NodeId node, ChunkId chunk) const;
+    Holder holder(NodeId node, const ChunkRow& chunk) const;
     bool is_at_rest(const ChunkRow& row) const;
     size_t count_heard(const ChunkRow& row) const;
     void drain(NodeId node, Drain& drain, Changes* changes);
     void relieve_slow(const LiveNode& slow, Changes* changes);
+    bool can_move(const ChunkRow& row, NodeId to) const;
+    bool replace(const ChunkRow& row, const Loads::Move& move, Purpose purpose, Changes* changes);
     void spread(Changes* changes);
     void rebalance(Changes* changes);
     // mover_families.cc. move_relatives() returns true if none was queued.
@@ -81,10 +86,13 @@ private:
     Balancer balancer_;
     Spreader spreader_{leader_};
     ShardKeeper shards_;
+    ClassMover classes_{leader_, shards_};
     std::deque<Follower> relatives_;  // of chunks that have moved
     std::map<NodeId, Drain> drains_;
     NodeId last_drained_;
     ChunkScan overfull_scan_;
+    bool repeats_orders_ = false;  // in this pass of it
+    Nanos next_repeat_ = 0;
     std::map<ChunkId, NodeId> relieved_;  // for whose sake the rebalance has added a joiner
 };
 

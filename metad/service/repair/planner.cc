@@ -19,13 +19,16 @@ constexpr size_t kFamiliesMax = 65'536;
 constexpr size_t kRefusedChunksMax = size_t{1} << 20;
 constexpr uint32_t kRefusalsPerDay = 6;  // the first may be due to chunks that are being deleted
 constexpr size_t kJobsAtLeast = 2;       // at a time; else one for every two nodes
-constexpr int kLastChunkWaits = 24;      // times as long, up to a day
 
 }  // namespace
 
 void Planner::go_on() {
     growth_.go_on();
-    if (!is_mid_pass_ && leader_.loop.now() >= next_pass_) {
+    roomy_count_.reset();
+    has_queue_ = has_queue_ || leader_.state.has_due_queue();
+    if (has_queue_) {
+        review_.step();
+    } else if (!is_mid_pass_ && leader_.loop.now() >= next_pass_) {
         const bool has_policies = leader_.state.has_policies();
         // Stripes outlive their policy, and a new leader must count them once.
         if (!fewest_ && !has_policies) {
@@ -50,14 +53,36 @@ std::optional<size_t> Planner::sample_stripes() const {
     return fewest;
 }
 
-// Until the first pass ends, every policy is assumed to be in use.
+Planner::Waiting Planner::waiting() const {
+    static constexpr std::pair<Due, std::string_view> kTexts[] = {{Due::turn, kTurn},
+                                                                  {Due::cold, kCold},
+                                                                  {Due::copies, kCopies},
+                                                                  {Due::nodes, kNodes},
+                                                                  {Due::clones, kClones},
+                                                                  {Due::old_clones, kOldClones},
+                                                                  {Due::growing, kGrowing},
+                                                                  {Due::again, kAgain},
+                                                                  {Due::cooling, kCold},
+                                                                  {Due::writers, kCold}};
+    Waiting found;
+    for (const auto& [key, chunks] : has_queue_ ? leader_.state.due_counts() : waiting_) {
+        for (const auto& [reason, text] : kTexts) {
+            if (reason == key.first) found[text] += chunks;
+        }
+    }
+    return found;
+}
+
+// Until the chunks are counted, every policy is assumed to be in use.
 size_t Planner::fewest_copies() const {
-    if (fewest_) return *fewest_;
+    if (const auto counted = leader_.state.fewest_copies_wanted()) return *counted;
+    if (fewest_ && !has_queue_) return *fewest_;
     return std::min(leader_.state.fewest_copies_by_policy(),
                     sample_stripes().value_or(kMaxReplicas));
 }
 
 void Planner::tick() {
+    if (has_queue_) families_.clear();
     if (leader_.loop.now() - refusals_since_ >= kDay) {
         refusals_.clear();
         refusals_since_ = leader_.loop.now();
@@ -76,14 +101,12 @@ void Planner::tick() {
 
 void Planner::read_page() {
     const auto page = scan_.all(leader_.state, kPlannedPerPage);
-    const auto nodes =
-        static_cast<size_t>(std::ranges::count_if(roomy_nodes(), &Candidate::usable));
     wire::ApplyWantedT command;
-    size_t relatives_read = 0;
+    relatives_read_ = 0;
     for (const ChunkRow& row : page.rows) {
-        if (relatives_read >= kPlannedPerPage) break;
+        if (relatives_read_ >= kPlannedPerPage) break;
         if (!row.is_coded() && !policies_.refresh(row)) break;
-        relatives_read += row.references - 1;
+        relatives_read_ += row.references - 1;
         scan_.advance_to(row.id);
         fewest_of_this_pass_ = std::min<size_t>(fewest_of_this_pass_, row.copies_wanted());
         const std::optional<Policy> policy = policy_of(row);
@@ -93,20 +116,7 @@ void Planner::read_page() {
             command.chunks.push_back(row.id.value);
             command.wanted.push_back(wanted);
         }
-        if (!is_to_be_coded(row, *policy)) continue;
-        FamilyState state{row.id, waits_for(row, *policy, nodes)};
-        if (state.waits_for == kTurn) {
-            thin_out_if_full(families_, kFamiliesMax);
-            const auto [known, is_new] = families_.try_emplace(row.family_id());
-            if (is_new) {
-                const auto relatives = leader_.state.relatives(row, kAllRelatives);
-                relatives_read += relatives.size();
-                known->second = family_state(row, relatives, *policy, nodes);
-            }
-            state = known->second;
-        }
-        ++of_this_pass_[state.waits_for];
-        if (state.waits_for == kTurn && ready_.size() < kReadyMax) ready_.insert(state.next);
+        ++of_this_pass_[{plan_coding(row), {}}];
     }
     if (!command.chunks.empty()) {
         propose(leader_, std::move(command), [this](bool) { is_pass_due_ = true; });
@@ -120,10 +130,33 @@ void Planner::read_page() {
     next_pass_ = leader_.loop.now() + kBeat / 2;
 }
 
+// Returns what the chunk's conversion waits for, and makes it ready if that is only its turn.
+Due Planner::plan_coding(const ChunkRow& row) {
+    const std::optional<Policy> policy = policy_of(row);
+    if (!policy || !is_to_be_coded(row, *policy)) return Due::none;
+    if (!roomy_count_)
+        roomy_count_ =
+            static_cast<size_t>(std::ranges::count_if(roomy_nodes(), &Candidate::usable));
+    FamilyState state{row.id, waits_for(row, *policy, *roomy_count_)};
+    if (state.waits_for == Due::turn) {
+        thin_out_if_full(families_, kFamiliesMax);
+        const auto [known, is_new] = families_.try_emplace(row.family_id());
+        if (is_new) {
+            const auto relatives = leader_.state.relatives(row, kAllRelatives);
+            relatives_read_ += relatives.size();
+            known->second = family_state(row, relatives, *policy, *roomy_count_);
+        }
+        state = known->second;
+    }
+    if (state.waits_for == Due::turn && ready_.size() < kReadyMax) ready_.insert(state.next);
+    return state.waits_for;
+}
+
 // Nothing: the chunk stays as it is.
 std::optional<Policy> Planner::policy_of(const ChunkRow& row) const {
     if (row.is_coded()) return std::nullopt;
     if (const auto own = policies_.of(row)) return own->policy;
+    if (policies_.needs_refresh(row)) return std::nullopt;
     // Its file is gone. It is coded with its relatives, since it would keep their replicas' space.
     for (const ChunkRow& other : newest_in_family(leader_, row)) {
         const auto theirs = policies_.of(other);
@@ -138,16 +171,20 @@ std::optional<Policy> Planner::policy_of(const ChunkRow& row) const {
 Planner::FamilyState Planner::family_state(const ChunkRow& row,
                                            const std::vector<ChunkRow>& relatives,
                                            const Policy& policy,
-                                           size_t nodes) const {
-    if (!plan_blocks(row, relatives, policy.k, policy.m)) return {row.id, kGrowing};
+                                           size_t nodes) {
+    if (!plan_blocks(row, relatives, policy.k, policy.m)) return {row.id, Due::growing};
     FamilyState state{row.id};
     for (const ChunkRow& other : relatives) {
         if (other.is_coded() || !is_to_be_coded(other, policy)) continue;
+        if (has_queue_ && policies_.needs_refresh(other)) {
+            review_.mark(other.id);
+            return {row.id, Due::clones};
+        }
         const auto theirs = policies_.of(other);
         const Policy own = theirs ? theirs->policy : policy;
         const bool is_alike = own.k == policy.k && own.m == policy.m;
-        state.waits_for = is_alike ? waits_for(other, own, nodes) : kClones;
-        if (state.waits_for != kTurn) break;
+        state.waits_for = is_alike ? waits_for(other, own, nodes) : Due::clones;
+        if (state.waits_for != Due::turn) break;
         state.next = std::min(state.next, other.id);
     }
     return state;
@@ -167,33 +204,28 @@ std::vector<Candidate> Planner::roomy_nodes() const {
     return all;
 }
 
-// Programs can set the mtime, but not the ctime. The end of a file may be that of a log, which is
-// not to go to and fro [42].
 bool Planner::is_cold(const ChunkRow& row, const Policy& policy) const {
     if (planted_bug("chunkd.encodes_unsealed")) return true;  // else it seldom meets a writer
     const auto files = policies_.of(row);
-    if (!files) return true;
-    const InodeId newest = files->newest_file;
-    if (leader_.leases.written_by_other({}, newest) || leader_.state.grower(newest)) return false;
-    const bool is_end = row.length < kChunkSize && policy.cold < kDay;
-    const Nanos cold = is_end ? std::min(kLastChunkWaits * policy.cold, kDay) : policy.cold;
-    return std::max(leader_.loop.wall_now(), leader_.state.last_now_ns()) - files->changed >= cold;
+    return !files || (!stages_.is_written(files->newest_file) &&
+                      stages_.now() >= Stages::coded_at(row, policy, files->changed));
 }
 
 // After the swap nobody tells a node that it was taken out, so each must know it before [3].
-std::string_view Planner::waits_for(const ChunkRow& row, const Policy& policy, size_t nodes) const {
-    if (jobs_.contains(row.id)) return kTurn;
-    if (nodes < policy.k + policy.m) return kNodes;
-    if (!is_cold(row, policy)) return kCold;
+Due Planner::waits_for(const ChunkRow& row, const Policy& policy, size_t nodes) const {
+    if (jobs_.contains(row.id)) return Due::turn;
+    if (nodes < policy.k + policy.m) return Due::nodes;
+    if (!is_cold(row, policy)) return Due::cold;
     const auto is_heard = [this](NodeId node) { return leader_.nodes.heard(node); };
     const auto knows = [&](NodeId node) { return leader_.nodes.knows_removed(node, row.id); };
     if (row.joiner || row.members.size() != row.wanted ||
         !std::ranges::all_of(row.members, is_heard) || !std::ranges::all_of(row.absent, knows) ||
         !configs_.in_force(row) || leader_.nodes.is_lost(row)) {
-        return kCopies;
+        return Due::copies;
     }
-    if (refusals_.contains(row.id) && refusals_.at(row.id) >= kRefusalsPerDay) return kOldClones;
-    return rests_.has(row.id, leader_.loop.now()) ? kAgain : kTurn;
+    if (refusals_.contains(row.id) && refusals_.at(row.id) >= kRefusalsPerDay)
+        return Due::old_clones;
+    return rests_.has(row.id, leader_.loop.now()) ? Due::again : Due::turn;
 }
 
 // --- jobs ----------------------------------------------------------------------------------------
@@ -213,9 +245,15 @@ void Planner::begin_jobs() {
         // The newest version is usually the longest.
         if (relatives.size() >= kNearRelatives)
             relatives.push_back(newest_in_family(leader_, *row).back());
-        const Stripe plan = plan_stripe(*row, relatives, policy->k, policy->m, roomy, leader_.prng);
+        const Stripe plan = plan_stripe(*row,
+                                        relatives,
+                                        policy->k,
+                                        policy->m,
+                                        for_class(leader_, policy->cold_class, roomy),
+                                        leader_.prng);
         const std::vector<NodeId>& nodes = plan.nodes;
-        if (waits_for(*row, *policy, nodes.size()) != kTurn || leader_.state.stripe_of_chunk(id))
+        if (waits_for(*row, *policy, nodes.size()) != Due::turn ||
+            leader_.state.stripe_of_chunk(id))
             continue;
         Pace::Copy copy{row->members[0], nodes[0], row->length, {Purpose::conversion}};
         if (copy.to == copy.from) copy.to = nodes[1];
@@ -225,7 +263,7 @@ void Planner::begin_jobs() {
             return;
         }
         const FamilyState family = family_state(*row, relatives, *policy, nodes.size());
-        if (family.waits_for != kTurn || family.next != id) continue;
+        if (family.waits_for != Due::turn || family.next != id) continue;
         leader_.pace.begin(id, copy, now);
         begin(*row, plan);
     }
@@ -242,10 +280,11 @@ void Planner::begin(const ChunkRow& row, const Stripe& plan) {
         job.starts[node] = leader_.nodes.at(node).incarnation;
     }
     propose(leader_, std::move(command), [this, id = row.id, blocks = plan.blocks](bool begun) {
-        const auto sealed = leader_.state.chunk(id);
+        auto sealed = leader_.state.chunk(id);
         auto stripe = leader_.state.stripe_of_chunk(id);
         if (!begun || !sealed || !stripe || sealed->epoch != stripe->sealed) return fail(id);
         stripe->blocks = blocks;
+        sealed->storage_class = policy_of(*sealed).value_or(Policy()).cold_class;  // of the shards
         jobs_.at(id).errand.give(
             leader_, sealed->members[0], wire::OrderKind::encode, *sealed, *stripe);
     });

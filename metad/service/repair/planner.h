@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Planner: makes chunks follow the policy of their files. While any policy is set it goes round the
-// chunk table, a page at a time, and once more after the last one was removed.
+// Planner: makes chunks follow the policy of their files, from the queue of due chunks
+// (due_review.h). Older cluster formats have no queue: there it goes round the chunk table while
+// any policy is set, and once more after the last one was removed.
 //
 // `replica:N` changes how many copies a chunk wants; repair and the mover do the rest. `ec:K+M`
 // converts a chunk when its file is cold and all of it is well:
@@ -21,8 +22,7 @@
 #include "common/base/policy.h"
 #include "metad/service/chunks/config_service.h"
 #include "metad/service/leader/chunk_scan.h"
-#include "metad/service/repair/errands.h"
-#include "metad/service/repair/replica_growth.h"
+#include "metad/service/repair/due_review.h"
 
 namespace lumeofs::metad {
 
@@ -41,14 +41,19 @@ public:
     static constexpr std::string_view kAgain =
         "a retry (preallocated space is never erasure-coded)";
 
-    Planner(Leader& leader, ConfigService& configs) : leader_(leader), configs_(configs) {}
+    Planner(Leader& leader, ConfigService& configs, ClassMover& classes)
+        : leader_(leader),
+          configs_(configs),
+          review_(leader, policies_, growth_, classes, [this](const ChunkRow& row) {
+              return plan_coding(row);
+          }) {}
 
     void go_on();  // often
     void tick();   // every beat
     void ended(ChunkId stripe, uint64_t order, const Result<uint32_t>& blocks);
 
-    const Waiting& waiting() const { return waiting_; }  // in the last pass
-    size_t fewest_copies() const;                        // that a chunk is to have, likewise
+    Waiting waiting() const;
+    size_t fewest_copies() const;  // that a chunk is to have
 
 private:
     struct Job {
@@ -58,19 +63,20 @@ private:
 
     struct FamilyState {
         ChunkId next;  // to be converted
-        std::string_view waits_for = kTurn;
+        Due waits_for = Due::turn;
     };
 
     FamilyState family_state(const ChunkRow& row,
                              const std::vector<ChunkRow>& relatives,
                              const Policy& policy,
-                             size_t nodes) const;
+                             size_t nodes);
+    Due plan_coding(const ChunkRow& row);
     void read_page();
     std::optional<size_t> sample_stripes() const;
     std::vector<Candidate> roomy_nodes() const;
     std::optional<Policy> policy_of(const ChunkRow& row) const;
     bool is_to_be_coded(const ChunkRow& row, const Policy& policy) const;
-    std::string_view waits_for(const ChunkRow& row, const Policy& policy, size_t nodes) const;
+    Due waits_for(const ChunkRow& row, const Policy& policy, size_t nodes) const;
     bool is_cold(const ChunkRow& row, const Policy& policy) const;
     void begin_jobs();
     void begin(const ChunkRow& row, const Stripe& plan);
@@ -81,15 +87,20 @@ private:
     ConfigService& configs_;
     ChunkPolicies policies_{leader_.state};
     ReplicaGrowth growth_{leader_, policies_};
+    Stages stages_{leader_, policies_};
+    DueReview review_;
+    bool has_queue_ = false;
+    std::optional<size_t> roomy_count_;  // a cache for this tick
     bool is_pass_due_ = false;
     bool is_mid_pass_ = false;  // also while the files of the first chunk are read
     Nanos next_pass_ = 0;
     ChunkScan scan_;
-    Waiting waiting_, of_this_pass_;
+    size_t relatives_read_ = 0;  // for this page
+    DueCounts waiting_, of_this_pass_;
     std::optional<size_t> fewest_;
     size_t fewest_of_this_pass_ = kMaxReplicas;
     std::set<ChunkId> ready_;
-    std::map<ChunkId, FamilyState> families_;  // a cache for this pass
+    std::map<ChunkId, FamilyState> families_;  // a cache for this pass, or beat
     std::map<ChunkId, Job> jobs_;              // by chunk
     Rests rests_;
     std::map<ChunkId, uint32_t> refusals_;  // for kOldClones; cleared daily

@@ -62,6 +62,8 @@ bool ReplicaGrowth::adjust_page() {
     for (const ChunkRow& row : page.rows) {
         if (row.is_coded() || row.wanted == usual_) continue;
         const auto files = policies_.of(row);
+        // The planner knows which of the policy's two numbers applies.
+        if (files && files->policy.cold_replicas != 0 && row.wanted >= floor_) continue;
         const uint32_t wanted =
             files ? std::max(files->policy.replicas, floor_) : std::max(row.wanted, usual_);
         if (wanted == row.wanted) continue;

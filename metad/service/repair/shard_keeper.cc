@@ -202,8 +202,10 @@ std::set<NodeId> ShardKeeper::holders_in_family(const StripeRow& stripe, uint32_
 // The zone of the old node is free for the new one.
 std::optional<NodeId> ShardKeeper::new_home(const StripeRow& stripe, NodeId old) {
     if (const auto has_it = stray(stripe, old)) return has_it;
-    std::vector<Candidate> targets =
-        favor(holders_in_family(stripe, stripe.shard_of(old)), move_targets(leader_));
+    const StorageClass wanted =
+        leader_.state.any_chunk(stripe.chunk).value_or(ChunkRow()).storage_class;
+    std::vector<Candidate> targets = favor(holders_in_family(stripe, stripe.shard_of(old)),
+                                           for_class(leader_, wanted, move_targets(leader_)));
     std::erase_if(targets, [old](const Candidate& one) { return one.node == old; });
     const auto chosen = choose_nodes(targets, 1, stripe.nodes, leader_.prng);
     return chosen.empty() ? std::nullopt : std::optional(chosen[0]);

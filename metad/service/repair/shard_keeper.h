@@ -46,6 +46,7 @@ public:
     }  // stripes that too few shards are left of
     // Why shards stayed on the node in the last pass over them; "" if none had to.
     std::string hindrance(NodeId node) const;
+    std::set<NodeId> holders_in_family(const StripeRow& stripe, uint32_t shard) const;
 
 private:
     struct Task {
@@ -72,7 +73,6 @@ private:
     void mend_doubted();
     void empty(NodeId node, Leaving& leaving);
     bool begin(const ChunkRow& row, const Task& task, Purpose purpose);
-    std::set<NodeId> holders_in_family(const StripeRow& stripe, uint32_t shard) const;
     std::optional<NodeId> new_home(const StripeRow& stripe, NodeId old);
     void commit(const ChunkRow& row, const Task& task, bool done, std::function<void(bool)> then);
     void fail(ChunkId stripe);

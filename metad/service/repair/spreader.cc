@@ -34,9 +34,11 @@ bool Spreader::is_due(const std::vector<Candidate>& targets) {
         return false;
     }
     if (is_running_ || scan_.is_mid_pass()) return true;
-    const Nanos rest = has_changed_ ? kBetweenPasses : crowded_ > 0 ? 2 * kMinute : kHour;
+    const Nanos idle_rest = std::max(kHour, 19 * (ended_at_ - begun_at_));
+    const Nanos rest = has_changed_ ? kBetweenPasses : crowded_ > 0 ? 2 * kMinute : idle_rest;
     if (leader_.loop.now() - ended_at_ < rest) return false;
     has_changed_ = false;
+    begun_at_ = leader_.loop.now();
     return true;
 }
 

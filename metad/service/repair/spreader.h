@@ -2,7 +2,7 @@
 // Spreader: finds chunks whose replicas or shards share a zone or host needlessly, and moves them.
 //
 // A pass reads all chunks, one page per call. Passes repeat until one moves nothing, and resume
-// after a repair, a change of the available servers, or an hour.
+// after a repair, a change of the available servers, or a rest of at least an hour.
 //
 // A moved chunk may stop sharing blocks with its other versions. Unless an operator asks for it,
 // versions that only snapshots hold therefore stay, and targets keep 30% of their space free.
@@ -46,7 +46,7 @@ private:
     bool is_running_ = false;
     bool is_unlimited_ = false;
     bool has_changed_ = true;  // since the last pass began
-    Nanos ended_at_ = leader_.since;
+    Nanos begun_at_ = leader_.since, ended_at_ = leader_.since;
     uint64_t crowded_ = 0, found_ = 0;
     uint64_t exposed_ = 0, found_exposed_ = 0;
 };

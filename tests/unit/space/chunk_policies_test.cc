@@ -80,5 +80,93 @@ TEST_CASE("policies: copies of format 2 are indexed in steps, and read in pages"
     CHECK(fs.pages == 3);
 }
 
+TEST_CASE("policies: a shared chunk gets the faster class and the later cold stage") {
+    const auto both = [](const char* a, const char* b) {
+        const Policy one = *parse_policy(a), other = *parse_policy(b);
+        CHECK(stronger_policy(one, other) == stronger_policy(other, one));
+        return stronger_policy(one, other).text();
+    };
+    CHECK(both("replica:3@hdd", "replica:2@ssd") == "replica:3@ssd");
+    CHECK(both("replica:2@ssd,cold=1d,ec:4+2@hdd", "replica:2@ssd,cold=7d,replica:2@hdd") ==
+          "replica:2@ssd,cold=7d,replica:3@hdd");
+}
+
+struct Queue : SharedChunk {
+    using SharedChunk::SharedChunk;
+    void walk() {
+        wire::ApplyDueT op;
+        op.walk = true;
+        const uint64_t before = sm->rows_read();
+        command(op);
+        CHECK(sm->rows_read() - before < 4'000);
+    }
+    std::vector<DueRow> entries() {
+        while (sm->can_walk()) walk();
+        return sm->due_chunks({}, INT64_MAX, 10'000);
+    }
+    size_t remove(const std::vector<DueRow>& some) {
+        wire::ApplyDueT op;
+        for (const DueRow& one : some)
+            op.verdicts.emplace_back(one.chunk.value, one.stamp, 0, 0u, 0u);
+        command(op);
+        return some.size();
+    }
+    size_t drain() { return remove(entries()); }
+};
+
+TEST_CASE("due queue: only the chunks that a change affects are queued (I38)") {
+    Queue fs(3);
+    const uint64_t a = fs.dir(kRoot, "a"), b = fs.dir(kRoot, "b");
+    const uint64_t large = fs.big_file(fs.dir(a, "deep"), "large", 300 * kChunkSize);
+    fs.big_file(b, "small", 100'000);
+    fs.drain();
+    fs.set(a, kPolicyName, "replica:4");
+    CHECK(fs.drain() == 300);
+    fs.rename(b, "small", kRoot, "small");
+    CHECK(fs.drain() == 0);
+    fs.rename(kRoot, "small", a, "small");
+    CHECK(fs.drain() == 1);
+    fs.take(kRoot, "s");
+    fs.truncate(large, 100 * kChunkSize);
+    fs.clean_all();
+    CHECK(fs.drain() == 200);
+    fs.set(a, kPolicyName, "replica:3");
+    const std::vector<DueRow> read_earlier = fs.entries();
+    CHECK(read_earlier.size() == 301);
+    fs.set(large, kPolicyName, "replica:2");
+    fs.entries();
+    fs.remove(read_earlier);
+    CHECK(fs.drain() == 300);
+}
+
+TEST_CASE("due queue: a file that is renamed during a walk does not escape it") {
+    Queue fs(3);
+    const uint64_t dir = fs.dir(kRoot, "d"), visited = fs.dir(dir, "visited");
+    for (int i = 0; i < 400; ++i) fs.file(dir, std::to_string(i));
+    fs.big_file(dir, "last", 100'000);
+    fs.drain();
+    fs.set(dir, kPolicyName, "replica:4");
+    fs.walk();
+    REQUIRE(fs.sm->due_counts().empty());
+    SUBCASE("into another directory") { fs.rename(dir, "last", visited, "last"); }
+    SUBCASE("over an earlier name") { fs.rename(dir, "last", dir, "0"); }
+    CHECK(fs.drain() == 1);
+}
+
+TEST_CASE("due queue: the chunks of format 2 are counted and queued in steps") {
+    Queue fs(2);
+    const uint64_t large = fs.big_file(kRoot, "large", 600 * kChunkSize);
+    fs.set(kRoot, kPolicyName, "replica:3");
+    REQUIRE(fs.command(record::Format{3}.save()).errc == 0);
+    CHECK(!fs.sm->fewest_copies_wanted());
+    fs.truncate(large, 200 * kChunkSize);
+    fs.clean_all();
+    CHECK(fs.drain() == 200);
+    CHECK(fs.sm->fewest_copies_wanted() == 2);
+    fs.truncate(large, 0);
+    fs.clean_all();
+    CHECK(fs.sm->fewest_copies_wanted() == 3);
+}
+
 }  // namespace
 }  // namespace lumeofs::metad

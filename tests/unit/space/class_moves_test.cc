@@ -1,0 +1,259 @@
+// SPDX-License-Identifier: Apache-2.0
+// Placement by storage class and the leader's background moves, in a whole cluster.
+#include "metad/replica.h"
+#include "tests/support/world/space_bound.h"
+#include "tests/unit/client/fixture.h"
+
+namespace lumeofs::client_test {
+namespace {
+
+// Each chunkd has a hard disk, and the first `with_flash` also have an SSD.
+struct Tiers : Cluster {
+    Tiers(size_t servers_in_all, size_t with_flash, size_t metad_count = 1)
+        : Cluster({.metads = metad_count,
+                   .chunkds = servers_in_all,
+                   .clients = 0,
+                   .alike = true,
+                   .with_flash = with_flash},
+                  2) {
+        mount.start();
+        run_for(3 * kSecond);
+    }
+    ~Tiers() { CHECK(state().check_invariants() == std::vector<std::string>()); }
+
+    metad::StateMachine& state() { return leading().state(); }
+    metad::Leader& leader_memory() { return *leading().replica(0)->service().leader(); }
+    void set_policy(const std::string& text, InodeId ino = kRootInode) {
+        const auto set = [&](StatusDone done) {
+            mount.vfs->setxattr({}, ino, "lumeofs.policy", as_view(text), 0, done);
+        };
+        REQUIRE(mount.status(set).to_string() == Status().to_string());
+    }
+    void write(InodeId ino, uint64_t size) {
+        const Bytes bytes = pattern(++writes, size);
+        const HandleId handle = mount.open(ino)->handle;
+        REQUIRE(mount.write(handle, 0, bytes).is_ok());
+        REQUIRE(mount.fsync(handle).is_ok());
+        REQUIRE(mount.close(handle).is_ok());
+        files[ino].resize(std::max(files[ino].size(), bytes.size()));
+        std::ranges::copy(bytes, files[ino].begin());
+    }
+    InodeId add_file(uint64_t size = 100'000) {
+        const InodeId ino = mount.written(std::to_string(files.size()), {1});
+        write(ino, size);
+        return ino;
+    }
+    void limit_flash(uint64_t bytes) {
+        for (size_t i = 0; i < servers().shape().with_flash; ++i)
+            servers().chunkd(i).disk->model("/flash").capacity = bytes;
+    }
+
+    // One letter for the disk of each copy, sorted: "hss".
+    std::string disks(const metad::ChunkRow& row) {
+        std::string letters;
+        for (const NodeId node : row.holders()) {
+            const auto& server = servers().of(node.value)->chunkd;
+            if (server)
+                letters += server->store()
+                               ->class_of(row.stripe ? row.stripe->id : row.id)
+                               .text()
+                               .substr(0, 1);
+        }
+        std::ranges::sort(letters);
+        return letters;
+    }
+    std::string disks(InodeId ino) { return disks(state().chunk_at(ino, 0).value()); }
+    // The distinct results for all written chunks.
+    std::string disks() {
+        std::set<std::string> found;
+        for (const metad::ChunkRow& row : state().chunks({}, 10'000)) {
+            if (row.reached.sequence != 0) found.insert(disks(row));
+        }
+        return fmt::format("{}", fmt::join(found, " "));
+    }
+    bool soon(const std::function<bool()>& holds, Nanos limit = 3 * kMinute) {
+        for (const Nanos end = now() + limit; !holds() && now() < end;) run_for(kSecond / 10);
+        return holds();
+    }
+    void await(const std::string& letters) {
+        soon([&] { return disks() == letters; });
+        REQUIRE(disks() == letters);
+    }
+    void check_settled() {
+        CHECK(soon([&] { return state().due_counts().empty() && !state().can_walk(); }));
+        TestClient reader(*this, 99);
+        reader.start();
+        for (const auto& file : files) {
+            const auto read =
+                reader.read(reader.open(file.first, 0)->handle, 0, file.second.size());
+            CHECK((read && *read == file.second));
+        }
+    }
+
+    TestClient mount{*this};
+    std::map<InodeId, Bytes> files;
+    uint64_t writes = 0;
+};
+
+TEST_CASE("classes: new chunks, spares and repaired replicas start on their class") {
+    Tiers c(6, 4);
+    for (const std::string name : {"hdd", "ssd"}) {
+        c.set_policy("replica:3@" + name);
+        for (int i = 0; i < 12; ++i) CHECK(c.disks(c.add_file()) == std::string(3, name[0]));
+    }
+    c.await("sss");
+    REQUIRE(c.soon([&] { return c.state().due_counts().empty(); }));
+    c.run_for(70 * kSecond);  // the former members delete their replicas
+    const uint64_t moved = c.leader_memory().class_moves.moved_bytes;
+    c.kill_chunkd(0);
+    c.await("sss");
+    c.check_settled();
+    CHECK(c.leader_memory().class_moves.moved_bytes == moved);
+}
+
+TEST_CASE("classes: a changed policy moves shared chunks, also across an election") {
+    Tiers c(5, 3, 3);
+    c.set_policy("replica:3@hdd");
+    for (int i = 0; i < 4; ++i) c.add_file(1 << 20);
+    for (const char* name : {"a", "b"}) {
+        REQUIRE(c.admin({"POST", "/snapshots", {{"path", "/"}, {"name", name}}}).is_ok());
+        for (const auto& file : c.files) c.write(file.first, 4096);
+    }
+    const uint64_t before = live_bytes(c.servers(), c.state());
+    c.set_policy("replica:3@ssd");
+    REQUIRE(c.soon([&] { return c.leader_memory().class_moves.due > 0; }));
+    SUBCASE("one leader") {}
+    SUBCASE("two leaders") { c.change_leader(); }
+    CHECK(c.soon([&] {
+        REQUIRE(c.state().totals().under_replicated == 0);
+        return c.disks() == "sss";
+    }));
+    c.check_settled();
+    CHECK(live_bytes(c.servers(), c.state()) <= before + before / 10);
+}
+
+TEST_CASE("classes: moves keep to the repair budget") {
+    Tiers c(3, 3);
+    c.set_policy("replica:3@hdd");
+    for (int i = 0; i < 10; ++i) c.add_file(1 << 20);
+    REQUIRE(c.admin({"PUT", "/cluster/config/recovery_rate_mbps", {{"value", "1"}}}).is_ok());
+    const Nanos start = c.now();
+    c.set_policy("replica:3@ssd");
+    c.await("sss");
+    CHECK(c.now() - start > 8 * kSecond);
+    c.check_settled();
+    CHECK(c.leader_memory().class_moves.moved == 10);
+}
+
+TEST_CASE("classes: idle data goes to the cold stage, and returns when it is written") {
+    Tiers c(4, 4);
+    std::string cold = "replica:2", large_disks = "hh", small_disks = "hh";
+    SUBCASE("as replicas") {}
+    SUBCASE("as shards") { cold = "ec:2+2", large_disks = "hhhh", small_disks = "hhh"; }
+    c.set_policy("replica:3@ssd,cold=5s," + cold + "@hdd");
+    const InodeId large = c.add_file(1 << 20), small = c.add_file();
+    for (int round = 0; round < 2; ++round) {
+        c.run_for(3 * kSecond);
+        CHECK(c.disks() == "sss");
+        CHECK(
+            c.soon([&] { return c.disks(large) == large_disks && c.disks(small) == small_disks; }));
+        CHECK(c.soon([&] { return c.state().due_counts().empty(); }));
+        for (const InodeId ino : {large, small}) c.write(ino, 100);
+    }
+    c.check_settled();
+}
+
+TEST_CASE("classes: coded chunks and those of deleted files follow, too") {
+    Tiers c(5, 3);
+    c.set_policy("ec:2+1@hdd,cold=0");
+    for (int i = 0; i < 3; ++i) {
+        const InodeId ino = c.add_file(1 << 20);
+        REQUIRE(c.soon([&] { return c.state().chunk_at(ino, 0)->is_coded(); }));
+    }
+    CHECK(c.disks() == "hhh");
+    c.set_policy("ec:2+1@ssd,cold=0");
+    c.await("sss");
+    c.set_policy("replica:3@ssd,cold=20s,replica:3@hdd");
+    c.files.erase(c.add_file());
+    REQUIRE(c.admin({"POST", "/snapshots", {{"path", "/"}, {"name", "s"}}}).is_ok());
+    REQUIRE(c.mount.status([&](StatusDone done) { c.mount.vfs->unlink({}, kRootInode, "3", done); })
+                .is_ok());
+    c.await("hhh");
+    c.check_settled();
+}
+
+TEST_CASE("classes: redundancy comes first, and the data returns") {
+    Tiers c(4, 3);
+    c.set_policy("replica:3@ssd");
+    std::function<void()> recover;
+    SUBCASE("the class is full") {
+        c.limit_flash(1);
+        c.run_for(5 * kSecond);
+        CHECK(c.disks(c.add_file()) == "hhh");
+        recover = [&] { c.limit_flash(0); };
+    }
+    SUBCASE("the class has too few servers") {
+        c.add_file();
+        c.kill_chunkd(0);
+        c.await("hss");
+        recover = [&] { c.start_chunkd(0); };
+    }
+    REQUIRE(c.soon([&] { return c.leader_memory().class_moves.waiting.contains(kSsd); }));
+    CHECK(c.leader_memory().class_moves.due == 0);
+    recover();
+    c.await("sss");
+    c.check_settled();
+}
+
+TEST_CASE("classes: flash that fills up sends its coldest chunks on early") {
+    Tiers c(3, 3);
+    c.set_policy("replica:3@ssd,cold=7d,replica:3@hdd");
+    std::vector<InodeId> by_age;
+    while (by_age.size() < 16) by_age.push_back(c.add_file(2 << 20));
+    c.run_for(5 * kSecond);
+    c.write(by_age[0], 100);
+    c.run_for(kMinute);
+    REQUIRE(c.disks() == "sss");
+    c.limit_flash(1);
+    c.run_for(kMinute);
+    CHECK(c.disks(by_age[1]) == "hhh");
+    CHECK(c.disks(by_age[0]) == "sss");
+    CHECK(c.disks(by_age[8]) == "sss");
+}
+
+TEST_CASE("background work: chunks that wait to become cold cost an idle leader nothing") {
+    Tiers c(3, 3, 3);
+    c.set_policy("replica:3@ssd,cold=7d,ec:2+1@hdd");
+    const auto idle_rows_with = [&](size_t files) {
+        while (c.files.size() < files) c.add_file(20'000);
+        c.change_leader();
+        c.run_for(30 * kSecond);
+        CHECK(c.state().due_counts() == metad::DueCounts{{{metad::Due::cooling, kSsd}, files}});
+        const uint64_t before = c.state().rows_read();
+        c.run_for(10 * kSecond);
+        return c.state().rows_read() - before;
+    };
+    const uint64_t few = idle_rows_with(10);
+    CHECK(idle_rows_with(100) < few + 50);
+}
+
+TEST_CASE("background work: a large volume is rebalanced by the servers' totals") {
+    Tiers c(4, 0);
+    c.kill_chunkd(3);
+    c.run_for(20 * kSecond);
+    for (int i = 0; i < 60; ++i) c.add_file(64 << 10);
+    c.start_chunkd(3);
+    c.run_for(kMinute);
+    c.leader_memory().settings.counted_chunks_max = 0;
+    REQUIRE(c.admin({"POST", "/rebalance/start"}).is_ok());
+    const auto moved = [&] { return c.state().chunks_of_node(NodeId{14}, {}, 100).size(); };
+    CHECK(c.soon([&] { return moved() > 0; }, kSecond));
+    c.run_for(5 * kMinute);
+    CHECK(c.admin({"GET", "/rebalance/status"}).json["state"].text() == "done");
+    CHECK(moved() >= 43);
+    CHECK(c.leader_memory().pace.tally({metad::Purpose::rebalance}).done <= 47);
+    c.check_settled();
+}
+
+}  // namespace
+}  // namespace lumeofs::client_test
