@@ -5,7 +5,7 @@
 //
 // Each fact is recorded before the request is answered, and removed some time after it has ceased
 // to hold. So a crash can report a loss that did not happen, but never hide one. A record counts
-// once its kind is set. Only the same program reads it, so the layout has no version.
+// once its kind is set. Another release may read the ledger of a shared mount.
 // single-thread: the loop.
 #pragma once
 
@@ -26,6 +26,7 @@ namespace lumeofs::client {
 
 class CrashLedger {
 public:
+    static constexpr uint32_t kVersion = 1;  // raise it when a record's layout or meaning changes
     enum class Kind : uint32_t { free, header, metad, view, handle, lock, change, pages };
     struct Record {
         Kind kind = Kind::free;

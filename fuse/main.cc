@@ -30,8 +30,8 @@
 #include "common/env/local_address.h"
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
-#include "fuse/guard/guard.h"
 #include "fuse/guard/host_order.h"
+#include "fuse/guard/shared_guard.h"
 #include "fuse/kernel/kernel_mount.h"
 #include "fuse/reach.h"
 #include "fuse/takeover.h"
@@ -111,6 +111,8 @@ void signal_thread(const sigset_t& signals,
             reopen_log();
         } else if (number == SIGUSR2) {
             write_status(loop, session.vfs(), session.options().status_file);
+        } else if (number == kSuccessorWaits) {
+            loop.run_and_wait([&] { session.upgrade().start_for_guard(); });
         } else if (number == kGuardDied) {
             session.abort();
             kill(getpid(), SIGKILL);
@@ -280,7 +282,7 @@ Status connect_client(RealLoop& loop,
 sigset_t take_signals() {
     sigset_t signals;
     sigemptyset(&signals);
-    for (int number : {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2, kGuardDied})
+    for (int number : {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2, kGuardDied, kSuccessorWaits})
         sigaddset(&signals, number);
     pthread_sigmask(SIG_BLOCK, &signals, nullptr);
     signal(SIGPIPE, SIG_IGN);
@@ -312,12 +314,21 @@ void leave_starter(const MountOptions& options, GuardLink& guard) {
     _exit(kExitFailed);
 }
 
+int fail_to_mount(GuardLink& guard, const Status& why) {
+    wire::GuardMessageT message;
+    message.kind = GuardLink::Kind::failed;
+    message.number = static_cast<uint64_t>(why.code());
+    message.text = why.text();
+    guard.send(message);
+    return fail(why);
+}
+
 // Until the client has stopped. Returns the exit status.
 int serve(Session& session, RealLoop& loop, GuardLink& guard, const Task& usable) {
     const sigset_t signals = take_signals();
     std::atomic<bool> stopped_serving = false;
     std::thread watcher([&] { signal_thread(signals, session, loop, stopped_serving); });
-    prctl(PR_SET_PDEATHSIG, kGuardDied);
+    if (!session.options().is_shared) prctl(PR_SET_PDEATHSIG, kGuardDied);
     const Task settle = [&] {
         if (!session.options().foreground) enter_mount_scope(session.options().mount_point);
         usable();
@@ -369,7 +380,7 @@ int run(MountOptions options, GuardLink& guard, GuardPacket& start) {
         auth::choose_key_file(options.key_file, options.client.metads, {Role::client, Role::admin}),
         {Role::client, Role::admin});
     if (!keys && !is_first) fail_to_take_over(guard, keys.status());
-    if (!keys) return fail(keys.status());
+    if (!keys) return fail_to_mount(guard, keys.status());
     RealLoop loop;
     release_idle_memory_periodically(loop);
     DetourTransport transport(
@@ -411,7 +422,7 @@ int run(MountOptions options, GuardLink& guard, GuardPacket& start) {
         LFS_LOG(warn, "the session could not be closed immediately: {}", closed.to_string());
     loop.run_and_wait([&] { vfs.reset(); });
     loop.stop();
-    return started.is_ok() ? status : fail(started);
+    return started.is_ok() ? status : fail_to_mount(guard, started);
 }
 
 // A child of the guard.
@@ -427,6 +438,7 @@ int run_client(Result<MountOptions> options, OwnedFd link) {
     }
     if (!options) fail_to_take_over(guard, options.status());
     options->mount_point = start->message.mount_point;
+    options->is_shared = start->message.shared;
     return run(std::move(*options), guard, *start);
 }
 
@@ -437,6 +449,8 @@ int main(int argc, char** argv) {
     using namespace lumeofs::fusefs;
     if (argc > 1 && argv[1] == std::string_view(kGuardedFlag))
         return run_client(parse_mount_options({argv + 2, argv + argc}), OwnedFd(kGuardLinkFd));
+    if (argc > 1 && argv[1] == std::string_view(lumeofs::shared_mount::kFlag))
+        return run_shared_guard({argv, argv + argc});
     if (argc == 2 && argv[1] == std::string_view(kAwaitUsersFlag)) {
         await_mount_users(false);
         return 0;

@@ -18,6 +18,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
 
 namespace lumeofs::fusefs {
 namespace {
@@ -75,6 +76,15 @@ void cut_connections(pid_t process) {
     }
 }
 
+pid_t process_behind(int pidfd) {
+    std::ifstream info(fmt::format("/proc/self/fdinfo/{}", pidfd));
+    pid_t pid = 0;
+    for (std::string word; info >> word;) {
+        if (word == "Pid:") info >> pid;
+    }
+    return pid;
+}
+
 }  // namespace
 
 Result<ClientProcess> ClientProcess::fork_to(const std::function<int(OwnedFd)>& run) {
@@ -91,6 +101,7 @@ Result<ClientProcess> ClientProcess::fork_to(const std::function<int(OwnedFd)>& 
     }
     ClientProcess process;
     process.pid_ = child;
+    process.pidfd_ = OwnedFd(static_cast<int>(syscall(SYS_pidfd_open, child, 0)));
     process.link_ = GuardLink(std::move(ours));
     process.life_ = LifeSign::create();
     process.started_ = ticks_now();
@@ -101,15 +112,30 @@ Result<ClientProcess> ClientProcess::execute(const ClientProgram& program) {
     return fork_to([&program](OwnedFd link) { return execute_in_child(program, link.release()); });
 }
 
+ClientProcess ClientProcess::adopt(const GuardPacket& packet) {
+    ClientProcess process;
+    process.is_adopted_ = true;
+    process.pidfd_ = OwnedFd::copy_of(packet.fds[kProcessSlot].get());
+    process.pid_ = process_behind(process.pidfd());
+    process.link_ = GuardLink(OwnedFd::copy_of(packet.fds[kLinkSlot].get()));
+    process.life_ = LifeSign::watch(OwnedFd::copy_of(packet.fds[kLifeSlot].get()));
+    process.started_ = ticks_now();
+    return process;
+}
+
 Nanos ClientProcess::age() const { return ticks_now() - started_; }
 
 void ClientProcess::signal(int number) const {
+    if (is_adopted_) return void(syscall(SYS_pidfd_send_signal, pidfd(), number, nullptr, 0));
     if (!status_) kill(pid_, number);
 }
 
 bool ClientProcess::reap_within(Nanos patience) {
     for (const Nanos until = ticks_now() + patience; !status_; poll(nullptr, 0, 2)) {
-        if (int status = 0; waitpid(pid_, &status, WNOHANG) == pid_) status_ = status;
+        pollfd exited = {pidfd(), POLLIN, 0};
+        int status = SIGKILL;
+        if (is_adopted_ ? poll(&exited, 1, 0) == 1 : waitpid(pid_, &status, WNOHANG) == pid_)
+            status_ = status;
         if (status_ || ticks_now() >= until) break;
     }
     return status_.has_value();
@@ -123,7 +149,8 @@ void ClientProcess::await_end() {
 }
 
 int ClientProcess::await_exit() {
-    if (int status = 0; !status_ && waitpid(pid_, &status, 0) == pid_) status_ = status;
+    if (int status = 0; !status_ && !is_adopted_ && waitpid(pid_, &status, 0) == pid_)
+        status_ = status;
     const int status = status_.value_or(SIGKILL);
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
@@ -134,7 +161,7 @@ bool ClientProcess::was_killed() const {
 }
 
 std::string ClientProcess::cause_of_end() const {
-    if (!status_) return "has died";
+    if (!status_ || is_adopted_) return "has died";
     if (WIFEXITED(*status_)) return fmt::format("exited with status {}", WEXITSTATUS(*status_));
     return fmt::format("was killed by signal {}", WTERMSIG(*status_));
 }

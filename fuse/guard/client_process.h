@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// ClientProcess: a child of the guard that serves the mount, or is about to. Move-only.
+// ClientProcess: a child of a guard that serves the mount, or is about to. Move-only.
 // single-thread: the guard, which has no other threads and so may fork.
 #pragma once
 
@@ -27,8 +27,11 @@ public:
     // The child calls `run` with its end of the link, and exits with the result.
     static Result<ClientProcess> fork_to(const std::function<int(OwnedFd)>& run);
     static Result<ClientProcess> execute(const ClientProgram& program);
+    // Another guard's child, from an `offer` or a `mount_copy`.
+    static ClientProcess adopt(const GuardPacket& packet);
 
-    pid_t pid() const { return pid_; }
+    pid_t pid() const { return pid_; }  // if adopted: not positive if it is gone or invisible
+    int pidfd() const { return pidfd_.get(); }
     GuardLink& link() { return link_; }
     int life_sign() const { return life_.fd(); }
     Nanos age() const;
@@ -48,6 +51,8 @@ private:
     bool reap_within(Nanos patience);
 
     pid_t pid_ = 0;
+    OwnedFd pidfd_;
+    bool is_adopted_ = false;  // its exit status is unknown, and counts as SIGKILL
     GuardLink link_;
     LifeSign life_;
     Nanos started_ = 0;

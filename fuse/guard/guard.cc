@@ -34,21 +34,24 @@ constexpr Nanos kEarlyKill = kSecond / 2;  // SIGKILL comes from outside, and is
 
 class Guard {
 public:
-    Guard(MountOptions options, ClientProgram program, ClientProcess first, const sigset_t& signals)
+    Guard(MountOptions options, ClientProgram program, ClientProcess first, StandbyGuards* standbys)
         : options_(std::move(options)),
-          signals_(signalfd(-1, &signals, SFD_NONBLOCK | SFD_CLOEXEC)),
+          standbys_(standbys),
           program_(std::move(program)),
           client_(std::move(first)) {}
 
-    int run();
+    std::optional<int> run();  // nullopt: another guard has taken over
 
 private:
     struct Successor {
         ClientProgram program;
         ClientProcess process;
         Nanos due = kSuccessorPatience;  // by its age; 0: it waits for the old client
+        bool is_offered = false;         // by a standby guard, which becomes the active one with it
     };
 
+    void adopt_mount(const GuardPacket& copy);
+    void publish(const ClientProcess& process, const GuardPacket& serving);
     void introduce(ClientProcess& process, Kind kind, const std::string& text);
     void wait_for_events();
     void take_signals();
@@ -62,7 +65,8 @@ private:
     int give_up();
 
     MountOptions options_;
-    const OwnedFd signals_;
+    StandbyGuards* const standbys_;  // null unless the mount is shared
+    const OwnedFd signals_ = take_guard_signals();
     OwnedFd covered_;  // with `bg`: the directory below the mount
     std::unique_ptr<KernelConnection> connection_;
     ClientProgram program_;
@@ -72,22 +76,48 @@ private:
     std::string failure_;                 // the last words of a client that could not start
     bool is_detached_ = false;
     bool is_stopping_ = false;
+    bool has_handed_over_ = false;
     int early_crashes_ = 0;
 };
 
-int Guard::run() {
+std::optional<int> Guard::run() {
     prctl(PR_SET_NAME, "lumeofs-guard");
     if (options_.waits_in_background)
         covered_ = OwnedFd(open(options_.mount_point.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    introduce(client_, Kind::start_first, "");
-    for (;;) {
-        wait_for_events();
+    if (standbys_ != nullptr && standbys_->copy()) {
+        adopt_mount(*standbys_->copy());
+    } else {
+        introduce(client_, Kind::start_first, "");
+    }
+    for (;; wait_for_events()) {
         take_signals();
         const bool has_ended = client_.has_ended();
         while (auto packet = client_.link().receive_now()) on_client(std::move(*packet));
         if (has_ended && !restart()) return give_up();
         watch_successor();
+        if (has_handed_over_) return std::nullopt;
+        if (standbys_ == nullptr) continue;
+        standbys_->serve();
+        if (standbys_->has_offer() && !successor_) client_.signal(kSuccessorWaits);
     }
+}
+
+void Guard::adopt_mount(const GuardPacket& copy) {
+    connection_ = KernelConnection::adopt(
+        options_, copy.fds[kDeviceSlot].get(), copy.fds[kAbortSlot].get(), copy.message.number);
+    serving_ = GuardPacket{copy.message, {}};
+    serving_->fds[kStateSlot] = OwnedFd::copy_of(copy.fds[kStateSlot].get());
+}
+
+void Guard::publish(const ClientProcess& process, const GuardPacket& serving) {
+    GuardPacket copy{serving.message, {}};
+    copy.message.number = connection_->number();
+    copy.fds[kDeviceSlot] = OwnedFd::copy_of(connection_->device());
+    copy.fds[kAbortSlot] = OwnedFd::copy_of(connection_->abort_file());
+    copy.fds[kStateSlot] = OwnedFd::copy_of(serving.fds[kStateSlot].get());
+    copy.fds[kLifeSlot] = OwnedFd::copy_of(process.life_sign());
+    copy.fds[kProcessSlot] = OwnedFd::copy_of(process.pidfd());
+    standbys_->publish(std::move(copy));
 }
 
 void Guard::introduce(ClientProcess& process, Kind kind, const std::string& text) {
@@ -95,6 +125,7 @@ void Guard::introduce(ClientProcess& process, Kind kind, const std::string& text
     message.kind = kind;
     message.text = text;
     message.mount_point = options_.mount_point;
+    message.shared = standbys_ != nullptr;
     if (!connection_) return process.link().send(message, {{kLifeSlot, process.life_sign()}});
     message.number = connection_->number();
     if (serving_) {
@@ -111,10 +142,11 @@ void Guard::introduce(ClientProcess& process, Kind kind, const std::string& text
 }
 
 void Guard::wait_for_events() {
-    pollfd sources[] = {{signals_.get(), POLLIN, 0},
-                        {client_.link().fd(), POLLIN, 0},
-                        {successor_ ? successor_->process.link().fd() : -1, POLLIN, 0}};
-    poll(sources, std::size(sources), kLifeCheckMs);
+    std::vector<pollfd> sources = {{signals_.get(), POLLIN, 0},
+                                   {client_.link().fd(), POLLIN, 0},
+                                   {successor_ ? successor_->process.link().fd() : -1, POLLIN, 0}};
+    if (standbys_ != nullptr) standbys_->add_sources(sources);
+    poll(sources.data(), sources.size(), kLifeCheckMs);
     // Also replaced clients, and the orphans of a container whose first process this is.
     int status = 0;
     for (pid_t pid = 0; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
@@ -127,8 +159,12 @@ void Guard::take_signals() {
     signalfd_siginfo taken = {};
     while (read(signals_.get(), &taken, sizeof taken) == sizeof taken) {
         const auto number = static_cast<int>(taken.ssi_signo);
-        if (number == SIGCHLD) continue;
-        if (number != SIGUSR1 && number != SIGUSR2) {
+        if (number == SIGCHLD || number == kSuccessorWaits) continue;
+        if (is_stop_signal(number) && standbys_ != nullptr && serving_) {
+            standbys_->ask_for_successor();
+            continue;
+        }
+        if (is_stop_signal(number)) {
             is_stopping_ = true;
             cancel_upgrade("the mount is being stopped");
         }
@@ -149,6 +185,7 @@ void Guard::on_client(GuardPacket packet) {
         is_detached_ = true;
         link.send(Kind::done);
     } else if (kind == Kind::serving) {
+        if (standbys_ != nullptr) publish(client_, packet);
         serving_ = std::move(packet);
         link.send(Kind::done);
     } else if (kind == Kind::stopping) {
@@ -163,6 +200,9 @@ void Guard::on_client(GuardPacket packet) {
         successor_->due = successor_->process.age() + kSuccessorPatience;
         successor_->process.link().send(kind, "", {{kStateSlot, packet.fds[kStateSlot].get()}});
     } else if (kind == Kind::failed) {
+        if (standbys_ != nullptr && !serving_)
+            standbys_->directory().report_failure(
+                {static_cast<Errc>(packet.message.number), packet.message.text});
         failure_ = successor_ ? "" : packet.message.text;
         cancel_upgrade(packet.message.text);
     }
@@ -187,6 +227,10 @@ Status Guard::mount(unsigned long flags) {
 
 void Guard::start_upgrade(const std::string& options) {
     if (is_stopping_) return client_.link().send(Kind::failed, "the mount is being stopped");
+    if (standbys_ != nullptr && standbys_->has_offer() && options.empty()) {
+        successor_ = Successor{{}, standbys_->take_offer(), kSuccessorPatience, true};
+        return introduce(successor_->process, Kind::start_successor, "");
+    }
     ClientProgram program{OwnedFd(open(installed_program().c_str(), O_PATH | O_CLOEXEC)),
                           program_.arguments};
     if (!program.file) {
@@ -221,8 +265,15 @@ void Guard::on_successor(GuardPacket packet) {
         cancel_upgrade(packet.message.text);
     } else if (packet.message.kind == Kind::ready) {
         successor_->due = 0;
-        packet.message.descriptors = 0;
         client_.link().send(packet.message);
+    } else if (packet.message.kind == Kind::serving && successor_->is_offered) {
+        publish(successor_->process, packet);
+        client_.link().send(Kind::replaced, packet.message.text);
+        standbys_->confirm_offer();
+        successor_.reset();
+        client_.await_end();
+        connection_->close_device();
+        has_handed_over_ = true;
     } else if (packet.message.kind == Kind::serving) {
         client_.link().send(Kind::replaced, packet.message.text);
         client_ = std::move(successor_->process);
@@ -236,6 +287,7 @@ void Guard::cancel_upgrade(const std::string& why) {
     if (!successor_) return;
     successor_->process.signal(SIGKILL);
     successor_->process.await_end();
+    if (successor_->is_offered) standbys_->reject_offer(why);
     successor_.reset();
     client_.link().send(Kind::failed, why);
 }
@@ -285,14 +337,7 @@ int run_guard(const MountOptions& options,
               std::vector<std::string> arguments,
               const std::function<int(OwnedFd)>& client,
               const std::function<void()>& forked) {
-    sigset_t signals;
-    sigemptyset(&signals);
-    for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2, SIGCHLD})
-        sigaddset(&signals, number);
-    sigprocmask(SIG_BLOCK, &signals, nullptr);
-    signal(SIGCHLD, SIG_DFL);  // an inherited SIG_IGN would discard exit statuses
-    signal(SIGPIPE, SIG_IGN);
-    signal(SIGXFSZ, SIG_IGN);
+    take_guard_signals();  // the client inherits their settings
     Result<ClientProcess> first = ClientProcess::fork_to(client);
     if (!first) {
         std::fprintf(stderr, "lumeofs-fuse: %s\n", std::string(first.status().text()).c_str());
@@ -302,10 +347,32 @@ int run_guard(const MountOptions& options,
     // Later clients start in another working directory.
     if (!options.status_file.empty())
         arguments.insert(arguments.end(), {"-o", "status_file=\"" + options.status_file + "\""});
+    return *Guard(options, own_program(std::move(arguments)), std::move(*first), nullptr).run();
+}
+
+std::optional<int> run_active_guard(const MountOptions& options,
+                                    ClientProgram program,
+                                    ClientProcess client,
+                                    StandbyGuards& standbys) {
+    return Guard(options, std::move(program), std::move(client), &standbys).run();
+}
+
+OwnedFd take_guard_signals() {
+    sigset_t signals;
+    sigemptyset(&signals);
+    for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2, SIGCHLD, kSuccessorWaits})
+        sigaddset(&signals, number);
+    sigprocmask(SIG_BLOCK, &signals, nullptr);
+    signal(SIGCHLD, SIG_DFL);  // an inherited SIG_IGN would discard exit statuses
+    signal(SIGPIPE, SIG_IGN);
+    signal(SIGXFSZ, SIG_IGN);
+    return OwnedFd(signalfd(-1, &signals, SFD_NONBLOCK | SFD_CLOEXEC));
+}
+
+ClientProgram own_program(std::vector<std::string> arguments) {
     OwnedFd self(open("/proc/self/exe", O_PATH | O_CLOEXEC));
     if (!self) self = OwnedFd(open(installed_program().c_str(), O_PATH | O_CLOEXEC));
-    return Guard(options, {std::move(self), std::move(arguments)}, std::move(*first), signals)
-        .run();
+    return {std::move(self), std::move(arguments)};
 }
 
 std::optional<GuardPacket> meet_guard(GuardLink& guard) {

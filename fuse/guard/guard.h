@@ -6,6 +6,7 @@
 // one verdict, `replaced` or `failed`, and the latter only once the successor is dead (U2). If it
 // gives up it aborts the connection, since a dead client's threads may wait in the kernel, and all
 // programs on the mount with them. If the guard itself is killed, the client does that and dies.
+// A shared mount outlives its guard instead (shared_guard.h).
 // single-thread.
 #pragma once
 
@@ -15,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "fuse/guard/guard_link.h"
+#include "fuse/guard/standby_guards.h"
 #include "fuse/kernel/mount_options.h"
 
 namespace lumeofs::fusefs {
@@ -29,10 +30,26 @@ int run_guard(const MountOptions& options,
               const std::function<int(OwnedFd)>& client,
               const std::function<void()>& forked);
 
+// For a shared mount. Without a copy in `standbys`, `client` is the first one; otherwise it serves
+// or has died. nullopt: another guard has taken over.
+std::optional<int> run_active_guard(const MountOptions& options,
+                                    ClientProgram program,
+                                    ClientProcess client,
+                                    StandbyGuards& standbys);
+
+// Blocks the signals that a guard handles, and returns a signalfd for them.
+OwnedFd take_guard_signals();
+inline bool is_stop_signal(int number) {
+    return number == SIGTERM || number == SIGINT || number == SIGHUP;
+}
+ClientProgram own_program(std::vector<std::string> arguments);
+
 // For a client's main thread: receives the guard's first packet, and lets it see this thread's end.
 std::optional<GuardPacket> meet_guard(GuardLink& guard);
 // A client that serves asks for this signal at the guard's death, instead of SIGKILL.
 inline constexpr int kGuardDied = SIGPWR;
+// The client of a shared mount answers this signal with `upgrade`, unless it is busy.
+inline constexpr int kSuccessorWaits = SIGURG;
 
 // The path by which this program was started. Call it before chdir.
 const std::string& installed_program();

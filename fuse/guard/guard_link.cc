@@ -35,7 +35,8 @@ std::vector<OwnedFd> received_fds(msghdr& header) {
 
 void GuardLink::send(wire::GuardMessageT message, Fds fds) const {
     std::vector<int> sent;
-    for (const auto& [slot, fd] : std::map<GuardSlot, int>(fds.begin(), fds.end())) {
+    message.descriptors = 0;
+    for (const auto& [slot, fd] : fds) {
         if (fd < 0) continue;
         message.descriptors |= 1U << slot;
         sent.push_back(fd);
@@ -64,7 +65,14 @@ void GuardLink::send(Kind kind, const std::string& text, Fds fds) const {
     wire::GuardMessageT message;
     message.kind = kind;
     message.text = text.substr(0, kGuardPacketMax / 2);
-    send(std::move(message), fds);
+    send(std::move(message), std::move(fds));
+}
+
+void GuardLink::forward(const GuardPacket& packet) const {
+    Fds fds;
+    for (size_t slot = 0; slot < kGuardSlots; ++slot)
+        fds[static_cast<GuardSlot>(slot)] = packet.fds[slot].get();
+    send(packet.message, std::move(fds));
 }
 
 std::optional<GuardPacket> GuardLink::receive(bool waits) {

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// GuardLink: one end of the socket between the guard and a client. A packet is a GuardMessage of
+// GuardLink: one end of a guard's socket to a client or a guard. A packet is a GuardMessage of
 // schema/handover.fbs with descriptors. Move-only; one thread uses it at a time.
 #pragma once
 
 #include <array>
 #include <initializer_list>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -24,6 +25,9 @@ enum GuardSlot : size_t {
     kAbortSlot,     // writing to it aborts the connection
     kLifelineSlot,  // with auto_unmount, fusermount3 acts when all its holders have died
     kStateSlot,     // a SavedMount, or a CrashLedger
+    kProcessSlot,   // between guards: a pidfd of a client
+    kLinkSlot,      // between guards: the link to an offered client
+    kLockSlot,      // between guards: the lock of the active one
     kGuardSlots,
 };
 
@@ -35,7 +39,7 @@ struct GuardPacket {
 class GuardLink {
 public:
     using Kind = wire::GuardKind;
-    using Fds = std::initializer_list<std::pair<GuardSlot, int>>;  // negative ones are left out
+    using Fds = std::map<GuardSlot, int>;  // negative ones are left out
 
     GuardLink() = default;
     explicit GuardLink(OwnedFd socket) : socket_(std::move(socket)) {}
@@ -44,6 +48,7 @@ public:
     // A failure shows as the end of the link.
     void send(wire::GuardMessageT message, Fds fds = {}) const;
     void send(Kind kind, const std::string& text = "", Fds fds = {}) const;
+    void forward(const GuardPacket& packet) const;
     std::optional<GuardPacket> receive_now() { return receive(false); }
     // Blocks, and skips other kinds. nullopt: the other end has closed.
     std::optional<GuardPacket> await(std::initializer_list<Kind> kinds);

@@ -22,6 +22,7 @@ Status no_shared_memory() {
 struct Life {
     pthread_mutex_t mutex;
     std::atomic<int> fatal_signal;
+    std::atomic<bool> has_ended;  // the mutex tells only the first guard that looks
 };
 
 Life* life_in(const SharedMemory& memory) { return reinterpret_cast<Life*>(memory.bytes().data()); }
@@ -86,6 +87,13 @@ LifeSign LifeSign::create() {
     return sign;
 }
 
+LifeSign LifeSign::watch(OwnedFd file) {
+    LifeSign sign;
+    Result<SharedMemory> memory = SharedMemory::map(std::move(file));
+    if (memory) sign.memory_ = std::move(*memory);
+    return sign;
+}
+
 void LifeSign::hold(OwnedFd file) {
     Result<SharedMemory> memory = SharedMemory::map(std::move(file));
     if (!memory) return;
@@ -108,8 +116,10 @@ int LifeSign::fatal_signal() const {
 bool LifeSign::has_ended() {
     ended_ |= fatal_signal() != 0;
     if (ended_ || memory_.bytes().empty()) return ended_;
+    if (life_in(memory_)->has_ended) return true;
     const int found = pthread_mutex_trylock(&life_in(memory_)->mutex);
     ended_ = found == EOWNERDEAD;
+    if (ended_) life_in(memory_)->has_ended = true;
     if (found == 0 || ended_) pthread_mutex_unlock(&life_in(memory_)->mutex);
     return ended_;
 }

@@ -38,7 +38,8 @@ class LifeSign {
 public:
     LifeSign() = default;  // it never ends
     static LifeSign create();
-    static void hold(OwnedFd file);  // once, for the rest of the calling thread's life
+    static LifeSign watch(OwnedFd file);  // one that another process has created
+    static void hold(OwnedFd file);       // once, for the rest of the calling thread's life
 
     bool has_ended();
     int fatal_signal() const;  // 0: none was noted

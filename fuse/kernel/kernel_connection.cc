@@ -111,6 +111,18 @@ Result<std::unique_ptr<KernelConnection>> KernelConnection::mount(const MountOpt
     return made;
 }
 
+std::unique_ptr<KernelConnection> KernelConnection::adopt(const MountOptions& options,
+                                                          int device,
+                                                          int abort_file,
+                                                          dev_t number) {
+    auto made = std::make_unique<KernelConnection>();
+    made->options_ = options;
+    made->device_ = OwnedFd::copy_of(device).release();
+    made->abort_file_ = OwnedFd::copy_of(abort_file);
+    made->number_ = number;
+    return made;
+}
+
 bool KernelConnection::is_closed() const { return device_ < 0 || is_unmounted(device_); }
 
 void KernelConnection::unmount() {
@@ -128,6 +140,10 @@ void KernelConnection::abort() {
     if (abort_file_) {
         [[maybe_unused]] const ssize_t written = write(abort_file_.get(), "1", 1);
     }
+    close_device();
+}
+
+void KernelConnection::close_device() {
     if (device_ >= 0) close(std::exchange(device_, -1));
 }
 

@@ -20,6 +20,11 @@ Result<fuse_session*> new_libfuse_session(const MountOptions& options,
 class KernelConnection {
 public:
     static Result<std::unique_ptr<KernelConnection>> mount(const MountOptions& options);
+    // One that another guard has mounted. The caller keeps its descriptors.
+    static std::unique_ptr<KernelConnection> adopt(const MountOptions& options,
+                                                   int device,
+                                                   int abort_file,
+                                                   dev_t number);
 
     int device() const { return device_; }
     int abort_file() const { return abort_file_.get(); }  // negative without fusectl
@@ -30,6 +35,7 @@ public:
     // Both end every request. After abort() the mount point stays, and answers ENOTCONN.
     void unmount();
     void abort();
+    void close_device();  // the mount continues if another process has it open
 
 private:
     MountOptions options_;

@@ -34,8 +34,9 @@ struct MountOptions {
     bool allow_other = false;
     bool allow_root = false;
     bool auto_unmount = false;
-    bool restarts = true;  // after a crash
-    bool upgrades = true;  // not an option: lumeofs-embedded has servers in the same process
+    bool restarts = true;    // after a crash
+    bool upgrades = true;    // not an option: lumeofs-embedded has servers in the same process
+    bool is_shared = false;  // not an option: other guards stand by
     bool idmap = false;
     bool acl = true;
     bool sync_close = false;

@@ -2,6 +2,7 @@
 // OwnedFd: a file descriptor that is closed with its owner. Move-only.
 #pragma once
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <utility>
@@ -12,6 +13,7 @@ class OwnedFd {
 public:
     OwnedFd() = default;
     explicit OwnedFd(int fd) : fd_(fd) {}
+    static OwnedFd copy_of(int fd) { return OwnedFd(fcntl(fd, F_DUPFD_CLOEXEC, 0)); }
     OwnedFd(OwnedFd&& other) noexcept : fd_(other.release()) {}
     OwnedFd& operator=(OwnedFd&& other) noexcept {
         std::swap(fd_, other.fd_);

@@ -203,6 +203,8 @@ Bytes figures_of(const client::Vfs& vfs) {
                     {"changes_lost", status.changes_lost},
                     {"recovery_pending", status.recovery_pending},
                     {"recalls_waited_out", status.recalls_waited_out},
+                    {"lease_valid", status.lease_valid},
+                    {"refusal", Json::unless_empty(status.refusal)},
                     {"waiting", status.waiting.size()},
                     {"waits_for",
                      status.waiting.empty() ? Json() : Json(status.waiting[0].waits_for)}})

@@ -41,6 +41,12 @@ void LiveUpgrade::start(const std::string& options, Answer answer) {
     timer_.repeat(kUpgradePoll, [this] { poll(); });
 }
 
+void LiveUpgrade::start_for_guard() {
+    // Before and after serving, the main thread uses the link.
+    const bool is_serving = session_.control() != nullptr;
+    if (session_.options().is_shared && is_serving && phase_ == Phase::idle) start("", nullptr);
+}
+
 void LiveUpgrade::enter(Phase phase) {
     phase_ = phase;
     phase_since_ = loop_.now();
@@ -107,7 +113,8 @@ void LiveUpgrade::drain() {
     serve_needed();
     std::string awaited = drain_.step();
     // The request for this upgrade is the one that may stay.
-    if (awaited.empty() && session_.unrepeatable_requests() > 1) awaited = "a request to finish";
+    if (awaited.empty() && session_.unrepeatable_requests() > (answer_ ? 1U : 0U))
+        awaited = "a request to finish";
     if (awaited.empty() && session_.has_walks()) awaited = "the kernel to follow a moved directory";
     if (awaited.empty()) return hand_over();
     if (loop_.now() - phase_since_ < patience_) return;
@@ -143,7 +150,7 @@ void LiveUpgrade::hand_over() {
     const Nanos pause_ms = (loop_.now() - phase_since_) / kMillisecond;
     LFS_LOG(
         info, "release {} has taken over after a pause of {} ms", verdict->message.text, pause_ms);
-    answer_({{"release", verdict->message.text}, {"pause_ms", pause_ms}});
+    if (answer_) answer_({{"release", verdict->message.text}, {"pause_ms", pause_ms}});
     _exit(0);  // any clean-up would act on the successor's session and mount
 }
 
@@ -161,7 +168,7 @@ void LiveUpgrade::fail(const std::string& why) {
     end();
     drain_.cancel();
     serve_held();
-    answer({{"error", why}});
+    if (answer) answer({{"error", why}});
 }
 
 void LiveUpgrade::end() {

@@ -29,6 +29,7 @@ public:
     LiveUpgrade(Loop& loop, Session& session, GuardLink& guard);
 
     void start(const std::string& options, Answer answer);
+    void start_for_guard();  // of a shared mount, which repeats its signal until this takes effect
     bool holds(View request);  // true: it has kept a copy, and the request is not to be served now
     void end();                // the mount is stopping
 
@@ -55,7 +56,7 @@ private:
     Phase phase_ = Phase::idle;
     Nanos phase_since_ = 0;
     Nanos patience_ = 0;  // of this attempt to drain
-    Answer answer_;
+    Answer answer_;       // null if the guard has asked
     std::deque<Held> held_;
     Timer timer_;
 };

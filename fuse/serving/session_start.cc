@@ -172,6 +172,7 @@ bool Session::announce() {
     wire::GuardMessageT message;
     message.kind = GuardLink::Kind::serving;
     message.text = own_release().name;
+    message.ledger_version = client::CrashLedger::kVersion;
     message.init_request = init_request_;
     message.init_reply = init_reply_;
     guard_.send(message, {{kStateSlot, ledger_memory_.fd()}});
@@ -179,7 +180,7 @@ bool Session::announce() {
 }
 
 void Session::abort() {
-    if (!abort_file_) return;
+    if (!abort_file_ || options_.is_shared) return;
     [[maybe_unused]] const ssize_t written = write(abort_file_.get(), "1", 1);
 }
 
