@@ -208,6 +208,17 @@ void list_copies(Here& here, const ApiRequest& request, const ApiDone& done) {
     done(api_list(items, copies.size() == limit ? copies.back().chunk.value : 0));
 }
 
+// By chunk, for those that are here.
+void list_classes(Here& here, const ApiRequest& request, const ApiDone& done) {
+    Json classes;
+    for (const Json& id : request.arguments["chunks"].items()) {
+        const ChunkId chunk{parse_number(id.text()).value_or(0)};
+        if (const StorageClass found = here.driver->store().class_of(chunk))
+            classes.set(id.text(), found.text());
+    }
+    done({200, {{"id", here.name}, {"classes", classes}}});
+}
+
 void verify(Here& here, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const uint64_t rate, request.number("rate_mbps", 200, 1, 1'000));
     if (request.is_order()) here.upkeep->verify_all(rate * kMegabyte);
@@ -383,7 +394,8 @@ constexpr Route kRoutes[] = {
     {"POST /verify/all rate_mbps", Right::operate, verify},
     {"GET /verify/status", Right::view, verify},
     {"GET /disks", Right::view, list_disks},
-    {"POST /disks path anyway", Right::admin, add_disk},
+    {"POST /disks path anyway class", Right::admin, add_disk},
+    {"POST /disks/class path class", Right::admin, set_disk_class},
     {"DELETE /disks path lost", Right::admin, remove_disk},
     {"POST /disks/replace path with anyway", Right::admin, replace_disk},
     {"POST /disks/drain path", Right::operate, drain_disk},
@@ -397,6 +409,7 @@ constexpr Route kRoutes[] = {
     {"GET /backup/copies after below", Right::admin, old_copies},
     {"GET /backup/inventory group from at", Right::admin, list_inventory},
     {"POST /backup/undelete at", Right::admin, undelete_copies},
+    {"GET /login/classes chunks", Right::admin, list_classes},
     {"GET /login/blocks/* length", Right::admin, count_blocks},
     {"POST /wal/cleanup", Right::operate, clean_wal},
 };

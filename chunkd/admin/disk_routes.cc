@@ -14,6 +14,7 @@ Json disk_json(const ManagedDisk& disk) {
     return {{"path", disk.dir},
             {"uuid", disk.info.removed ? Json() : Json(disk.info.uuid)},
             {"state", disk.state},
+            {"class", Json::unless_empty(disk.info.storage_class.text())},
             {"slow", disk.info.slow},
             {"chunks", disk.info.chunks},
             {"used_bytes", space.used_bytes},
@@ -65,6 +66,10 @@ store::Done answer_with_disks(Here& here, const ApiDone& done, const std::string
     };
 }
 
+Result<StorageClass> assigned_class(const std::string& name) {
+    return name == "auto" ? Result(StorageClass()) : parse_storage_class(name);
+}
+
 }  // namespace
 
 void list_disks(Here& here, const ApiRequest&, const ApiDone& done) {
@@ -81,7 +86,17 @@ void probe_disks(Here& here, const ApiRequest&, const ApiDone& done) {
 
 void add_disk(Here& here, const ApiRequest& request, const ApiDone& done) {
     const std::string path = request.arguments["path"].text();
-    here.disks->add(path, request.arguments["anyway"].flag(), answer_with_disks(here, done, path));
+    const Json name = request.arguments["class"];
+    LFS_OR_ANSWER(const StorageClass assigned,
+                  assigned_class(name.is_null() ? "auto" : name.text()));
+    here.disks->add(
+        path, request.arguments["anyway"].flag(), answer_with_disks(here, done, path), assigned);
+}
+
+void set_disk_class(Here& here, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const StorageClass assigned, assigned_class(request.arguments["class"].text()));
+    here.disks->set_class(
+        request.arguments["path"].text(), assigned, answer_with_disks(here, done));
 }
 
 void replace_disk(Here& here, const ApiRequest& request, const ApiDone& done) {

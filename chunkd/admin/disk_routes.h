@@ -8,6 +8,7 @@
 namespace lumeofs::chunkd {
 
 using DiskRoute = void(Here&, const ApiRequest&, const ApiDone&);
-DiskRoute list_disks, probe_disks, add_disk, replace_disk, remove_disk, drain_disk, balance_disks;
+DiskRoute list_disks, probe_disks, add_disk, replace_disk, remove_disk, drain_disk, balance_disks,
+    set_disk_class;
 
 }  // namespace lumeofs::chunkd

@@ -110,6 +110,7 @@ void Driver::with_chunk(NodeId sender, RpcRequest request, Act act) {
                 }
             }
             store::Access access = access_for(*message);
+            access.storage_class = config->storage_class;
             // The checksums of a replica in doubt are verified against its blocks.
             if (access.use == Use::tables && store_.doubt(chunk) == store::Doubt::all)
                 access.use = Use::read;

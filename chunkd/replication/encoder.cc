@@ -26,6 +26,7 @@ public:
           chunk_(order.grant->chunk),
           epoch_(order.grant->epoch),
           lineage_(shard_lineage(driver, order)),
+          storage_class_(order.grant->storage_class),
           replicas_(order.grant->members.size()),
           known_owners_(order.known_owners),
           stripe_(std::move(stripe)),
@@ -52,6 +53,7 @@ private:
     const ChunkId chunk_;
     const Epoch epoch_;
     const store::Lineage lineage_;
+    const uint64_t storage_class_;
     const size_t replicas_;
     const uint32_t known_owners_;
     Stripe stripe_;
@@ -196,6 +198,7 @@ void Encoder::send(const Row& row) {
         message.previous = previous;
         message.family = lineage_.family.value;
         message.branch = lineage_.branch;
+        message.storage_class = storage_class_;
         if (stripe_.nodes[shard] == driver_.self()) {
             driver_.shards().put(message, row[shard].data, answered);
             continue;

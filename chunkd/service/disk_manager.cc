@@ -92,6 +92,7 @@ store::MoveProgress DiskManager::progress() const {
 void DiskManager::apply_file() {
     bool needs_watching = file_.balancing || !file_.removing.empty();
     for (const ManagedDisk& disk : disks()) {
+        mover_.set_class(disk.number, file_.class_of(disk.dir));
         mover_.set_draining(disk.number, !disk.info.removed && file_.draining.contains(disk.dir));
         needs_watching = needs_watching || disk.info.missing;
         if (file_.revision == 0 || !works(disk)) continue;
@@ -165,11 +166,19 @@ void DiskManager::save(DisksFile file, const Done& done) {
 
 // --- adding --------------------------------------------------------------------------------------
 
-void DiskManager::add(const std::string& path, bool anyway, const Done& done) {
+void DiskManager::add(const std::string& path,
+                      bool anyway,
+                      const Done& done,
+                      StorageClass assigned) {
     const Result<std::string> dir = directory_of(path);
     if (!dir) return done(dir.status());
     const Order opening = [=, this](const Done& ended) {
-        add_now({*dir, find(*dir) ? Contents::used : Contents::any, anyway}, true, ended);
+        const Result<ManagedDisk> known = find(*dir);
+        if (known && works(*known) && assigned) return set_class(*dir, assigned, ended);
+        add_now({*dir, known ? Contents::used : Contents::any, anyway},
+                known && !assigned ? file_.class_of(*dir) : assigned,
+                true,
+                ended);
     };
     submit_opening(*dir, opening, done);
 }
@@ -185,12 +194,15 @@ void DiskManager::replace(const std::string& path,
     const Order opening = [=, this](const Done& ended) {
         const Result<ManagedDisk> old = find(*old_dir);
         if (!old && !file_.removed.contains(*old_dir)) return ended(old.status());
+        const StorageClass assigned = file_.class_of(*old_dir);
         if (*dir != *old_dir) {
             return add_now({*dir, find(*dir) ? Contents::used : Contents::any, anyway},
+                           assigned,
                            false,
                            on_success(ended, [=, this] { enqueue(orders_, remove_old, ended); }));
         }
-        if (!old || !works(*old)) return add_now({*dir, Contents::empty, anyway}, true, ended);
+        if (!old || !works(*old))
+            return add_now({*dir, Contents::empty, anyway}, assigned, true, ended);
         ended(Status(Errc::conflict,
                      *dir + " is working. Name its successor with --with, or first empty and "
                             "release it with `lumeofs disk remove`"));
@@ -198,7 +210,10 @@ void DiskManager::replace(const std::string& path,
     submit_opening(*dir, opening, done);
 }
 
-void DiskManager::add_now(DiskCandidate candidate, bool balances, const Done& done) {
+void DiskManager::add_now(DiskCandidate candidate,
+                          StorageClass assigned,
+                          bool balances,
+                          const Done& done) {
     const std::string dir = candidate.dir;
     candidate.removed_uuids = file_.removed_uuids;
     for (const ManagedDisk& disk : disks()) {
@@ -210,9 +225,10 @@ void DiskManager::add_now(DiskCandidate candidate, bool balances, const Done& do
     // A disk that failed during its drain or removal goes on with that.
     const bool drains = candidate.expected == Contents::used && file_.draining.contains(dir);
     const bool leaves = drains && file_.removing.contains(dir);
-    const Order record = [this, dir, balances, drains, leaves](const Done& ended) {
+    const Order record = [this, dir, assigned, balances, drains, leaves](const Done& ended) {
         DisksFile file = file_;
         file.note_added(dir);
+        file.set_class(dir, assigned);
         file.removed_uuids.erase(set_.opened_uuid(store_dir_of(dir)));
         if (drains) file.draining.insert(dir);
         if (leaves) file.removing.insert(dir);
@@ -379,6 +395,17 @@ void DiskManager::close_disk(const ManagedDisk& disk, const Task& done) {
         loop_.after(kUnlockPatience, once);
     });
     parts_.disks_changed();
+}
+
+void DiskManager::set_class(const std::string& path, StorageClass assigned, const Done& done) {
+    const Order order = [=, this](const Done& ended) {
+        const Result<ManagedDisk> disk = find(path);
+        if (!disk) return ended(disk.status());
+        DisksFile file = file_;
+        file.set_class(disk->dir, assigned);
+        save(file, ended);
+    };
+    submit(order, done);
 }
 
 void DiskManager::balance(bool on, const Done& done) {

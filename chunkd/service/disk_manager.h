@@ -47,7 +47,9 @@ public:
     // would take outdated chunks out of doubt, and advance the log that reveals the rollback.
     void note_registered() { mover_.set_paused(false); }
 
-    void add(const std::string& path, bool anyway, const Done& done);
+    // Class 0 stands for the detected one. A replacement inherits an assigned class.
+    void add(const std::string& path, bool anyway, const Done& done, StorageClass assigned = {});
+    void set_class(const std::string& path, StorageClass assigned, const Done& done);
     void replace(const std::string& path, const std::string& with, bool anyway, const Done& done);
     void remove(const std::string& path, bool lost, const Done& done);
     void drain(const std::string& path, bool on, const Done& done);
@@ -76,7 +78,7 @@ private:
     Result<ManagedDisk> find(const std::string& path) const;
     std::string store_dir_of(const std::string& dir) const;
     Status check_can_drain(const ManagedDisk& disk, bool needs_space) const;
-    void add_now(DiskCandidate candidate, bool balances, const Done& done);
+    void add_now(DiskCandidate candidate, StorageClass assigned, bool balances, const Done& done);
     void open(const std::string& dir, const Order& record, const Done& done);
     void remove_now(const std::string& path, bool lost, const Done& done);
     void detach(const ManagedDisk& disk, const Done& done);

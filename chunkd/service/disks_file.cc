@@ -54,6 +54,10 @@ void read_annotation(const std::string& line, DisksFile* file) {
     if (word == "revision") file->revision = parse_number(value).value_or(0);
     if (word == "removed") file->removed_uuids.insert(value);
     if (word == "copy-in") file->copy_in = value;
+    if (const size_t end = value.find(' '); word == "class" && end != value.npos) {
+        if (const Result<StorageClass> assigned = parse_storage_class(value.substr(0, end)))
+            file->set_class(value.substr(end + 1), *assigned);
+    }
 }
 
 std::string disks_text(const DisksFile& file) {
@@ -64,6 +68,8 @@ std::string disks_text(const DisksFile& file) {
     }
     if (file.balancing) text += "balancing\n";
     for (const std::string& uuid : file.removed_uuids) text += fmt::format("#: removed {}\n", uuid);
+    for (const auto& [dir, assigned] : file.classes)
+        text += fmt::format("#: class {} {}\n", assigned.text(), dir);
     return text + fmt::format("#: revision {}\n", file.revision);
 }
 
@@ -193,6 +199,16 @@ void DisksFile::apply(std::vector<std::string>* data_dirs, std::string* remark) 
         return true;
     });
     data_dirs->insert(data_dirs->end(), unlisted.begin(), unlisted.end());
+}
+
+StorageClass DisksFile::class_of(const std::string& dir) const {
+    const auto found = classes.find(dir);
+    return found == classes.end() ? StorageClass() : found->second;
+}
+
+void DisksFile::set_class(const std::string& dir, StorageClass assigned) {
+    classes.erase(dir);
+    if (assigned) classes[dir] = assigned;
 }
 
 void DisksFile::note_added(const std::string& dir) {

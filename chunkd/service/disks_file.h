@@ -8,15 +8,18 @@
 //
 // Lines that begin with "#: " are comments to older releases: "#: revision N" counts the changes,
 // and "#: removed UUID" keeps a removed disk out of use if it reappears at its successor's path.
+// "#: class NAME DIR" overrides the detected storage class.
 // Each disk has a copy, DIR/chunkd.disks-copy, which ends with "#: copy-in DIR". Copies are written
 // after the file and at each start, so they can only lag. Plain value; thread-compatible.
 #pragma once
 
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "common/base/ids.h"
+#include "common/base/storage_class.h"
 #include "common/env/file_system.h"
 
 namespace lumeofs::chunkd {
@@ -36,6 +39,8 @@ struct DisksFile {
     void recover(FileSystem& fs, std::vector<std::string>* data_dirs);
     static std::string copy_path(const std::string& dir) { return dir + "/chunkd.disks-copy"; }
     std::string copy_text(const std::string& dir) const;
+    StorageClass class_of(const std::string& dir) const;  // 0: as detected
+    void set_class(const std::string& dir, StorageClass assigned);
     void note_added(const std::string& dir);
     void note_removed(const std::string& dir);
 
@@ -48,6 +53,7 @@ struct DisksFile {
     uint64_t revision = 0;  // 0: written by hand or by an older release, or not at all
     bool was_read = false;
     std::string copy_in = {};
+    std::map<std::string, StorageClass> classes = {};  // outlive a removal, for `disk replace`
 };
 
 }  // namespace lumeofs::chunkd

@@ -28,6 +28,7 @@ std::string_view order_action(wire::OrderKind kind) {
         case wire::OrderKind::encode: return "erasure-code";
         case wire::OrderKind::mend_shard: return "rebuild a shard of";
         case wire::OrderKind::measure_sharing: return "measure";
+        case wire::OrderKind::place: return "move";
     }
     return "work on";
 }
@@ -185,6 +186,7 @@ void GroupDuties::obey(const wire::OrderT& order, uint64_t term) {
         case wire::OrderKind::adopt: return driver_.adopt(*order.grant, done);
         case wire::OrderKind::check_copies: return driver_.check_copies(*order.grant, done);
         case wire::OrderKind::measure_sharing:
+        case wire::OrderKind::place:
         case wire::OrderKind::encode:
         case wire::OrderKind::mend_shard: return obey_once(order, done);
     }
@@ -199,17 +201,20 @@ void GroupDuties::obey_once(const wire::OrderT& order, const replication::Status
         outcomes_[number] = {number, blocks ? *blocks : 0, static_cast<uint16_t>(blocks.code())};
         done(Status());
     });
-    if (order.kind == wire::OrderKind::measure_sharing) {
-        const wire::ChunkGrantT& grant = *order.grant;
-        return driver_.measure_sharing(ChunkId{grant.stripe ? grant.stripe->id : grant.chunk},
-                                       ended);
-    }
+    const ChunkId stored{order.grant->stripe ? order.grant->stripe->id : order.grant->chunk};
+    const StorageClass wanted{order.grant->storage_class};
+    if (order.kind == wire::OrderKind::measure_sharing)
+        return driver_.measure_sharing(stored, ended);
+    if (order.kind == wire::OrderKind::place) return driver_.store().place(stored, wanted, ended);
     Result<Stripe> stripe = stripe_of(order.stripe.get());
     if (!stripe) return ended(stripe.status());
     stripe->position = {InodeId{order.grant->ino}, order.grant->index};
     if (order.kind == wire::OrderKind::mend_shard) {
-        const replication::ShardOrder task{
-            *stripe, order.shard, replication::shard_lineage(driver_, order), order.offline};
+        const replication::ShardOrder task{*stripe,
+                                           order.shard,
+                                           replication::shard_lineage(driver_, order),
+                                           order.offline,
+                                           wanted};
         return driver_.mend_shard(task, ended);
     }
     replication::encode_chunk(driver_, order, std::move(*stripe), ended);

@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "common/base/checksum.h"
 #include "common/base/log.h"
 #include "common/wire/codec.h"
 
@@ -12,6 +13,16 @@ namespace {
 
 constexpr Nanos kReportEvery = 3600 * kSecond;
 constexpr size_t kLostNamed = 4'096;  // chunks in a heartbeat
+
+uint64_t class_layout(const std::vector<std::unique_ptr<wire::DiskInfoT>>& disks) {
+    uint64_t sum = 0;
+    for (const auto& disk : disks) {
+        const int drain = !disk->draining ? 0 : disk->chunks > 0 ? 1 : 2;
+        const std::string text = fmt::format("{} {} {}", disk->uuid, disk->storage_class, drain);
+        if (!disk->failed) sum += checksum(as_view(text));
+    }
+    return sum;
+}
 
 }  // namespace
 
@@ -28,7 +39,8 @@ MetadDuties::MetadDuties(
               driver.group(),
               {needs_.call,
                [this](const wire::ChunkGrantT& grant) { driver_.adopt(grant, {}); },
-               [this](ChunkId end) { driver_.reported_to(end); }}),
+               [this](ChunkId end) { driver_.reported_to(end); },
+               [this] { return driver_.format().has(Feature::range_digests); }}),
       group_(std::make_unique<GroupDuties>(loop, driver, 0, needs_.beat_soon)) {
     driver_.on_write_decided([this] { group_->on_write_decided(); });
 }
@@ -70,6 +82,9 @@ std::vector<std::unique_ptr<wire::DiskInfoT>> MetadDuties::disks() const {
         // The node's totals leave the other disks out.
         if (!info->failed && !disk.draining) info->file_system = disk.file_system;
         info->unallocated_bytes = disk.space.unallocated_bytes;
+        info->storage_class = disk.storage_class.value;
+        info->used_bytes = disk.space.used_bytes;
+        info->draining = disk.draining;
         disks.push_back(std::move(info));
     }
     return disks;
@@ -84,6 +99,9 @@ void MetadDuties::fill_heartbeat(wire::HeartbeatT* beat) {
     beat->free_bytes = space.free_bytes;
     beat->chunks = store_.chunk_count();
     beat->disks = disks();
+    beat->class_layout = class_layout(beat->disks);
+    if (displaced_.empty()) displaced_ = store_.take_displaced(driver_.group(), kLostNamed);
+    for (const ChunkId chunk : displaced_) beat->displaced.push_back(chunk.value);
     beat->slow_chunks = driver_.slow_chunks();
     beat->nodes_version = nodes_version_;
     beat->used_bytes = space.used_bytes;
@@ -99,11 +117,12 @@ void MetadDuties::fill_heartbeat(wire::HeartbeatT* beat) {
 }
 
 void MetadDuties::on_beat(const wire::HeartbeatReplyT& reply) {
+    displaced_.clear();
     driver_.set_format(reply.format);
     cluster_offset_ = reply.cluster_time_ns - loop_.now();
     // Another leader knows nothing of what we hold.
-    const bool another = group_->on_beat(reply);
-    if (another || loop_.now() - report_.begun_at() >= kReportEvery) report_holdings();
+    if (group_->on_beat(reply)) report_.begin_staggered();
+    if (loop_.now() - report_.begun_at() >= kReportEvery) report_holdings();
     if (reply.nodes_version != nodes_version_ && !reply.nodes.empty()) {
         nodes_version_ = reply.nodes_version;
         needs_.learn_nodes(reply.nodes);

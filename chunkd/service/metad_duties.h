@@ -53,6 +53,7 @@ private:
     uint64_t incarnation_ = 0;
     uint64_t nodes_version_ = 0;
     Nanos cluster_offset_ = 0;
+    std::vector<ChunkId> displaced_;  // until a heartbeat is answered
     HoldingsReport report_;
     std::unique_ptr<GroupDuties> group_;
 };

@@ -7,7 +7,7 @@
 
 #include "chunkd/store/disk/disk.h"
 #include "chunkd/store/files/identity.h"
-#include "chunkd/store/moves/move_gate.h"
+#include "chunkd/store/moves/class_mover.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 
@@ -37,7 +37,11 @@ Status check_options(const StoreOptions& options) {
 }  // namespace
 
 ChunkStore::ChunkStore(FileSystem& fs, Loop& loop, StoreOptions options)
-    : fs_(fs), loop_(loop), options_(std::move(options)), gate_(std::make_unique<MoveGate>(loop)) {}
+    : fs_(fs),
+      loop_(loop),
+      options_(std::move(options)),
+      gate_(std::make_unique<MoveGate>(loop)),
+      class_mover_(std::make_unique<ClassMover>(loop, disks_, *gate_)) {}
 
 ChunkStore::~ChunkStore() = default;
 
@@ -158,8 +162,8 @@ Status ChunkStore::write(WriteRecord record,
 
 // Disks with space, best first. They take turns in proportion to their free space, and one with
 // active streams lets others go ahead. A clone stays with its origin, whose blocks it can share.
-std::vector<Disk*> ChunkStore::disks_for_new(ChunkId origin) const {
-    std::vector<std::pair<std::tuple<bool, bool, bool, bool, bool, double>, Disk*>> ranked;
+std::vector<Disk*> ChunkStore::disks_for_new(ChunkId origin, StorageClass wanted) const {
+    std::vector<std::pair<std::tuple<bool, bool, bool, bool, bool, bool, double>, Disk*>> ranked;
     for (size_t i = 0; i < disks_.size(); ++i) {
         Disk* disk = disks_[i].get();
         const uint64_t free = disk->space().info().free_bytes;
@@ -172,6 +176,7 @@ std::vector<Disk*> ChunkStore::disks_for_new(ChunkId origin) const {
               free < kChunkSize,
               disk->draining && !has_origin && !planted_bug("store.draining_gets_chunks"),
               !has_origin,
+              wanted && disk->storage_class() != wanted,
               load.slow,
               free < kChunkSize ? -double(free) : busy - due_[i]},
              disk});
@@ -182,25 +187,34 @@ std::vector<Disk*> ChunkStore::disks_for_new(ChunkId origin) const {
     return disks;
 }
 
+// Only the disks that competed for the chunk earn a share of it.
+void ChunkStore::count_new_chunk(const Disk& chosen, StorageClass wanted) {
+    constexpr double kDueMax = 8;  // a disk that was passed over does not get all new chunks
+    std::vector<double> free;
+    double sum = 1;
+    for (const auto& disk : disks_) {
+        const bool competes = !disk->draining &&
+                              (chosen.storage_class() != wanted || disk->storage_class() == wanted);
+        sum += free.emplace_back(competes ? double(disk->space().info().free_bytes) : 0);
+    }
+    for (size_t i = 0; i < disks_.size(); ++i) {
+        const double taken = disks_[i].get() == &chosen ? 1 : 0;
+        due_[i] = std::clamp(due_[i] + free[i] / sum - taken, -kDueMax, kDueMax);
+    }
+}
+
 // One disk that refuses is no reason to do without the others.
 Status ChunkStore::create(const WriteRecord& record, const Done& done) {
-    constexpr double kDueMax = 8;  // a disk that was passed over does not get all new chunks
     if (!usable()) return Status(Errc::io, "no usable disk");
     Status result(Errc::nospc, "no disk has space for a new chunk");
-    for (Disk* disk : disks_for_new(record.origin)) {
+    for (Disk* disk : disks_for_new(record.origin, record.storage_class)) {
         if (disk->chunks().has({0, record.chunk})) {
             result = Status(Errc::busy, "an earlier copy of the chunk is being discarded");
             continue;
         }
         result = disk->write(record, {}, done, nullptr);
         if (result.code() == Errc::io || result.code() == Errc::nospc) continue;
-        const double free = double(space().free_bytes) + 1;
-        for (size_t i = 0; i < disks_.size(); ++i) {
-            const uint64_t own = disks_[i]->draining ? 0 : disks_[i]->space().info().free_bytes;
-            const double share = std::min(double(own) / free, 1.0);
-            due_[i] =
-                std::clamp(due_[i] + share - (disks_[i].get() == disk ? 1 : 0), -kDueMax, kDueMax);
-        }
+        count_new_chunk(*disk, record.storage_class);
         break;
     }
     return result;
@@ -208,15 +222,16 @@ Status ChunkStore::create(const WriteRecord& record, const Done& done) {
 
 bool ChunkStore::prepare(const Access& access, const Task& retry) {
     if (!gate_->admits(access, retry)) return false;
-    if (Disk* disk = find(access.chunk)) return disk->prepare(access, retry);
+    if (Disk* disk = find(access.chunk))
+        return disk->prepare(access, retry) && !class_mover_->displaces(*disk, access, retry);
     if (access.use != Access::Use::write) return true;
-    const std::vector<Disk*> disks = disks_for_new(access.origin);
+    const std::vector<Disk*> disks = disks_for_new(access.origin, access.storage_class);
     return disks.empty() || disks.front()->prepare(access, retry);
 }
 
 DiskLoad ChunkStore::load(ChunkId chunk, uint64_t owner) const {
     if (const Disk* disk = find(chunk)) return disk->load(owner);
-    const std::vector<Disk*> disks = disks_for_new({});
+    const std::vector<Disk*> disks = disks_for_new({}, {});
     return disks.empty() ? DiskLoad{} : disks.front()->load();
 }
 
@@ -434,6 +449,19 @@ std::vector<TrashEntry> ChunkStore::trash(uint32_t max) const {
     for (const auto& disk : disks_)
         disk->chunks().list_trash(max - static_cast<uint32_t>(out.size()), out);
     return out;
+}
+
+StorageClass ChunkStore::class_of(ChunkId chunk) const {
+    const Disk* disk = find(chunk);
+    return disk ? disk->storage_class() : StorageClass();
+}
+
+void ChunkStore::place(ChunkId chunk, StorageClass wanted, const Placed& done) {
+    class_mover_->place(chunk, wanted, done);
+}
+
+std::vector<ChunkId> ChunkStore::take_displaced(uint32_t group, size_t max) {
+    return class_mover_->take_displaced(group, max);
 }
 
 std::vector<DiskInfo> ChunkStore::disks() const {

@@ -33,6 +33,7 @@
 
 namespace lumeofs::store {
 
+class ClassMover;
 class Disk;
 class MoveGate;
 
@@ -73,6 +74,7 @@ struct StoreOptions {
 };
 
 using Done = std::function<void(const Status&)>;
+using Placed = std::function<void(const Result<uint32_t>& blocks)>;
 
 // Those of `dirs` in which a disk is, or a new one may begin (identity.cc). Where one should be
 // mounted nothing may be written.
@@ -201,6 +203,14 @@ public:
     uint64_t chunk_count() const;
     std::vector<TrashEntry> trash(uint32_t max) const;
 
+    // --- storage classes (moves/class_mover.h) --------------------------------------------------
+    StorageClass class_of(ChunkId chunk) const;  // 0 if it is not here
+    // Moves it to a disk of that class. `done` gets the blocks moved, or 0 if it was there.
+    // nospc: no such disk has room. not_found. Other errors may pass.
+    void place(ChunkId chunk, StorageClass wanted, const Placed& done);
+    // Chunks of this group that have left a full disk; each is returned once.
+    std::vector<ChunkId> take_displaced(uint32_t group, size_t max);
+
     // --- disks ----------------------------------------------------------------------------------
     std::vector<DiskInfo> disks() const;  // by number, including the removed ones
     DiskSpaceInfo space() const;          // of all usable disks, as it will be after draining
@@ -244,7 +254,8 @@ private:
     Disk* find(ChunkId chunk) const;
     Status absent(ChunkId chunk) const;
     Status create(const WriteRecord& record, const Done& done);
-    std::vector<Disk*> disks_for_new(ChunkId origin) const;
+    std::vector<Disk*> disks_for_new(ChunkId origin, StorageClass wanted) const;
+    void count_new_chunk(const Disk& chosen, StorageClass wanted);
     Status open_disks();
     void drop_doubles();
     Result<Disk*> usable_disk_of(ChunkId chunk) const;
@@ -255,6 +266,7 @@ private:
     StoreStats stats_;                          // of all disks
     std::vector<std::shared_ptr<Disk>> disks_;  // by number; shared only with moves
     const std::unique_ptr<MoveGate> gate_;
+    const std::unique_ptr<ClassMover> class_mover_;
     std::vector<double> due_;  // by disk: its share of the new chunks, less those that it got
     uint32_t scrub_disk_ = 0;
     uint64_t tracking_periods_ = 0;

@@ -19,6 +19,7 @@
 #include "common/base/ids.h"
 #include "common/base/limits.h"
 #include "common/base/rate.h"
+#include "common/base/storage_class.h"
 #include "common/env/disk_queue.h"
 
 namespace lumeofs::store {
@@ -100,7 +101,8 @@ struct WriteRecord {
     // has are shared instead of written, and Payload::data may be empty if it has all (else
     // Errc::nodata). create: on the disk of this chunk.
     ChunkId origin;
-    Lineage lineage = {};  // create; needs cluster format 2
+    Lineage lineage = {};             // create; needs cluster format 2
+    StorageClass storage_class = {};  // create: preferred, unless there is an origin; not stored
 };
 
 // Data of a record and how it was checked. plain[i] = checksum() of those bytes of the payload that
@@ -170,6 +172,7 @@ struct Access {
     std::span<const uint64_t> plain = {};  // of whole blocks that are to be deduplicated
     uint64_t owner = 0;                    // the key or session whose turn it takes
     bool admitted = false;                 // WriteRecord::admitted
+    StorageClass storage_class = {};       // WriteRecord::storage_class
 };
 
 struct DiskLoad {
@@ -244,6 +247,7 @@ struct DiskInfo {
     bool removed = false;         // only its number is left, so that the other disks keep theirs
     Nanos scrubbed_at = 0;        // wall clock at the end of the last complete scrub; 0 = never
     uint64_t scrubbed_bytes = 0;  // since the start
+    StorageClass storage_class = {};  // 0: neither set nor detected
 };
 
 // The work of a disk in one direction. The time of writes is that of a batch with its sync.

@@ -27,18 +27,84 @@ uint32_t take_number(std::string_view& text, uint32_t low, uint32_t high) {
     return number >= low && number <= high ? static_cast<uint32_t>(number) : 0;
 }
 
+std::string_view take_field(std::string_view& text) {
+    const std::string_view field = text.substr(0, text.find(','));
+    text.remove_prefix(field.size());
+    return field;
+}
+
+struct PolicyStage {
+    uint32_t replicas = 0, k = 0, m = 0;
+    StorageClass on = {};
+
+    bool is_valid() const { return replicas != 0 || (k != 0 && m != 0); }
+    std::string text() const {
+        return (k != 0 ? fmt::format("ec:{}+{}", k, m) : fmt::format("replica:{}", replicas)) +
+               (on ? "@" + on.text() : "");
+    }
+};
+
+Result<PolicyStage> take_stage(std::string_view& text) {
+    PolicyStage stage;
+    if (skip(text, "replica:")) {
+        stage.replicas = take_number(text, 1, kMaxReplicas);
+    } else if (skip(text, "ec:")) {
+        stage.k = take_number(text, 2, Policy::kDataShardsMax);
+        if (skip(text, "+")) stage.m = take_number(text, 1, Policy::kParitiesMax);
+    }
+    if (stage.is_valid() && skip(text, "@")) {
+        LFS_ASSIGN(stage.on, parse_storage_class(take_field(text)));
+    }
+    return stage;
+}
+
 }  // namespace
 
 uint64_t Policy::stored_in(uint64_t raw_bytes) const {
-    return is_coded() ? raw_bytes / (k + m) * k : raw_bytes / replicas;
+    return is_coded() ? raw_bytes / (k + m) * k : raw_bytes / final_replicas();
 }
 
 std::string Policy::text() const {
-    if (!is_coded()) return fmt::format("replica:{}", replicas);
-    return fmt::format("ec:{}+{}{}", k, m, cold == kUsualCold ? "" : ",cold=" + span_text(cold));
+    const PolicyStage first{replicas, 0, 0, hot_class}, last{cold_replicas, k, m, cold_class};
+    if (!has_cold_stage()) return first.text();
+    if (!has_two_stages)
+        return last.text() + (cold == kUsualCold ? "" : ",cold=" + span_text(cold));
+    return fmt::format("{},cold={},{}", first.text(), span_text(cold), last.text());
 }
 
 Result<Policy> parse_policy(std::string_view text) {
+    std::string_view rest = text;
+    LFS_ASSIGN(const PolicyStage first, take_stage(rest));
+    if (first.replicas != 0 && rest.empty())
+        return Policy{.replicas = first.replicas, .hot_class = first.on};
+    PolicyStage last = first.replicas == 0 ? first : PolicyStage();
+    Nanos cold = Policy::kUsualCold;
+    if (first.is_valid() && skip(rest, ",cold=")) {
+        LFS_ASSIGN(cold, parse_span(take_field(rest)));
+        if (first.replicas != 0 && skip(rest, ",")) {
+            LFS_ASSIGN(last, take_stage(rest));
+        }
+    }
+    if (last.is_valid() && rest.empty())
+        return Policy{first.replicas,
+                      last.k,
+                      last.m,
+                      cold,
+                      last.replicas,
+                      first.on,
+                      last.on,
+                      first.replicas != 0};
+    return Status(Errc::inval,
+                  fmt::format("expected replica:N with N from 1 to {}, or ec:K+M[,cold=TIME] with "
+                              "K from 2 to {} and M from 1 to {}, or classes and stages as in "
+                              "replica:3@ssd,cold=7d,ec:4+2@hdd; found '{}'",
+                              kMaxReplicas,
+                              Policy::kDataShardsMax,
+                              Policy::kParitiesMax,
+                              text));
+}
+
+Result<Policy> parse_format_2_policy(std::string_view text) {
     Policy policy;
     std::string_view rest = text;
     if (skip(rest, "replica:")) {

@@ -10,8 +10,8 @@ namespace lumeofs {
 
 // If the map has reached `limit`, removes every eighth entry. That spreads the loss over all keys,
 // so a repeated scan of more than `limit` keys still finds many. Amortised constant time.
-template <typename Key, typename Value>
-void thin_out_if_full(std::map<Key, Value>& entries, size_t limit) {
+template <typename Map>
+void thin_out_if_full(Map& entries, size_t limit) {
     constexpr size_t kStride = 8;
     if (entries.size() < limit) return;
     size_t position = 0;

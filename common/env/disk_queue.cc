@@ -9,8 +9,6 @@
 namespace lumeofs {
 namespace {
 
-// Each step of a commit waits in the device behind this many reads.
-constexpr size_t kReadsAtOnce = 4;
 constexpr size_t kTurnsWhenIdle = 4;
 constexpr size_t kReadsPerOwnerMin = 64;  // may wait even if others have filled the queue
 constexpr Nanos kUsersRemembered = 200 * kMillisecond;
@@ -172,13 +170,14 @@ DiskQueue::Read DiskQueue::take_read() {
 }
 
 void DiskQueue::start_reads() {
-    while (reading_ < kReadsAtOnce && reads_.size() + turn_reads_.size() > 0) {
+    while (reading_ < depth_.value() && reads_.size() + turn_reads_.size() > 0) {
         Read next = take_read();
         ++reading_;
         const auto job = std::make_shared<Job>();
         job->done.push_back(std::move(next.done));
-        launch(job, next.start(), [this, job] {
+        launch(job, next.start(), [this, job, began = loop_.now()] {
             --reading_;
+            depth_.note_read(loop_.now() - began, !reads_.empty());
             release(job);
             start_reads();
         });

@@ -22,6 +22,7 @@
 #include "common/env/fair_queue.h"
 #include "common/env/io_workers.h"
 #include "common/env/own_loop.h"
+#include "common/env/read_depth.h"
 #include "common/env/stall_meter.h"
 
 namespace lumeofs {
@@ -130,6 +131,7 @@ private:
     std::vector<Read> turn_reads_;  // have waited for their turn already
     uint64_t owner_ = 0;
     size_t reading_ = 0;
+    ReadDepth depth_;
     std::list<JobPtr> running_;
     std::deque<std::function<void(const Turn&)>> turns_;
     size_t turns_running_ = 0;

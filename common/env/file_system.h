@@ -62,6 +62,7 @@ struct DiskSpace {
     uint64_t total_bytes = 0;
     uint64_t free_bytes = 0;
     uint64_t file_system = 0;  // the same for directories that share this space; 0 = not known
+    bool is_flash = false;     // no rotating disk is behind it; false if that is not known
 };
 
 // Held for as long as the object lives; released when the process dies.

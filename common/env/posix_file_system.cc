@@ -19,6 +19,7 @@
 #include <optional>
 
 #include "common/base/assert.h"
+#include "common/env/flash_detection.h"
 #include "common/env/mount_table.h"
 
 namespace lumeofs {
@@ -244,6 +245,16 @@ uint64_t file_system_id(const std::string& dir, uint64_t fsid, dev_t device) {
     return last.id;
 }
 
+// Remembered like the above.
+bool is_flash_file_system(const std::string& dir, uint64_t fsid, dev_t device) {
+    thread_local struct {
+        std::pair<uint64_t, dev_t> key;
+        bool is_flash = false;
+    } last;
+    if (last.key != std::pair(fsid, device)) last = {{fsid, device}, is_on_flash(dir, device)};
+    return last.is_flash;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<File>> PosixFileSystem::open(const std::string& path,
@@ -329,7 +340,8 @@ Result<DiskSpace> PosixFileSystem::space(const std::string& dir) {
     if (stat(dir.c_str(), &attributes) < 0) return failed("stat", dir, errno);
     return DiskSpace{info.f_frsize * info.f_blocks,
                      info.f_frsize * info.f_bavail,
-                     file_system_id(dir, info.f_fsid, attributes.st_dev)};
+                     file_system_id(dir, info.f_fsid, attributes.st_dev),
+                     is_flash_file_system(dir, info.f_fsid, attributes.st_dev)};
 }
 
 Result<std::unique_ptr<FileLock>> PosixFileSystem::lock(const std::string& path) {

@@ -44,6 +44,7 @@ Result<Configuration> from_wire(const wire::ChunkGrantT& grant) {
     config.origin = ChunkId{grant.origin};
     config.origin_to = grant.origin_to;
     config.lineage = {ChunkId{grant.family}, grant.branch};
+    config.storage_class = {grant.storage_class};
     config.epoch = Epoch{grant.epoch};
     config.state = grant.state;
     config.joiner = NodeId{grant.joiner};
@@ -73,6 +74,7 @@ wire::ChunkGrantT to_wire(ChunkId chunk, const Configuration& config) {
     grant.index = config.position.index;
     grant.family = config.lineage.family.value;
     grant.branch = config.lineage.branch;
+    grant.storage_class = config.storage_class.value;
     grant.epoch = config.epoch.value;
     grant.state = config.state;
     for (NodeId node : config.members) grant.members.push_back(node.value);

@@ -47,7 +47,8 @@ struct Configuration {
     // Not 0: the chunk stands for bytes [0, origin_to) of that one (cloning.h).
     ChunkId origin;
     uint64_t origin_to = 0;
-    store::Lineage lineage = {};  // the store keeps it, like the epoch
+    store::Lineage lineage = {};      // the store keeps it, like the epoch
+    StorageClass storage_class = {};  // for new replicas; not stored, and not bound to the epoch
 
     NodeId primary() const { return members.empty() ? NodeId{} : members.front(); }
     bool is_member(NodeId node) const;

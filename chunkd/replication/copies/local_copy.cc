@@ -140,6 +140,7 @@ Status LocalCopy::create(bool complete, ChunkId sharing_group) {
     voids_.clear();
     store::WriteRecord record;
     record.kind = store::RecordKind::create;
+    record.storage_class = config_.storage_class;
     record.lineage = config_.lineage;
     record.origin = host_.store().has(config_.origin)
                         ? config_.origin

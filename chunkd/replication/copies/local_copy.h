@@ -119,6 +119,7 @@ public:
 
     OwnTrouble trouble;
     Nanos last_write_at = 0;  // or when one was last sent
+    void prefer_class(StorageClass wanted) { config_.storage_class = wanted; }
 
 private:
     bool gives_up_cut_block(const Configuration& config);

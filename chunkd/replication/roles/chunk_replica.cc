@@ -40,6 +40,7 @@ void ChunkReplica::adopt(const Configuration& config, bool from_metad, StatusDon
     const Configuration& own = copy_.config();
     const bool known = config.epoch == own.epoch && !own.members.empty();
     if (known || config.epoch < own.epoch) {
+        if (known && (from_metad || !own.storage_class)) copy_.prefer_class(config.storage_class);
         if (known && from_metad && config.joiner != own.joiner) change_joiner(config.joiner);
         if (done) copy_.when_synced(std::move(done));
         return;

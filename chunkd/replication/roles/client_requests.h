@@ -41,7 +41,8 @@ struct ClientWrite {
                 .offset = request.offset,
                 .length = request.length,
                 .use = use,
-                .owner = key_of(*request.grant)};
+                .owner = key_of(*request.grant),
+                .storage_class = grant.storage_class};
     }
 };
 struct ClientRead {

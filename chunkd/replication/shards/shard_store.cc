@@ -127,9 +127,13 @@ Result<store::BlockData> ShardStore::read(const Stripe& stripe, const ShardRange
     return Status(Errc::corrupt, "the disk has lost a part of the shard");
 }
 
-Status ShardStore::begin(const Stripe& stripe, uint32_t shard, const store::Lineage& lineage) {
+Status ShardStore::begin(const Stripe& stripe,
+                         uint32_t shard,
+                         const store::Lineage& lineage,
+                         StorageClass wanted) {
     store::WriteRecord record;
     record.chunk = stripe.id;
+    record.storage_class = wanted;
     record.lineage = lineage;
     record.origin = store::Sharing::any_relative(store_, stripe.id, lineage);
     record.kind = store::RecordKind::create;

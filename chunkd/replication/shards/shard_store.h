@@ -57,7 +57,10 @@ public:
     Result<store::BlockData> read(const Stripe& stripe, const ShardRange& range);
 
     // exist: there is an object of that id.
-    Status begin(const Stripe& stripe, uint32_t shard, const store::Lineage& lineage);
+    Status begin(const Stripe& stripe,
+                 uint32_t shard,
+                 const store::Lineage& lineage,
+                 StorageClass wanted);
     // It was begun, and the last blocks that were written end there.
     bool ends_at(const Stripe& stripe, uint32_t shard, uint32_t block);
     // `done` when durable; at once with an error.

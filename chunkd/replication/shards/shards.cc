@@ -127,9 +127,13 @@ void Shards::put(const wire::ShardBlocksT& message, Buffer payload, const Status
     if (payload.size() != message.count * kBlockSize) return done(Status(Errc::inval));
     if (message.previous == 0) {
         const auto retry = [=, this] { put(message, payload, done); };
-        if (!host_.prepare(in_background(id, 0, 0, Use::write), retry)) return;
-        const Status begun =
-            own_.begin(*stripe, message.index, {ChunkId{message.family}, message.branch});
+        store::Access access = in_background(id, 0, 0, Use::write);
+        access.storage_class = {message.storage_class};
+        if (!host_.prepare(access, retry)) return;
+        const Status begun = own_.begin(*stripe,
+                                        message.index,
+                                        {ChunkId{message.family}, message.branch},
+                                        access.storage_class);
         if (!begun.is_ok()) return done(begun);
     }
     append(message, *stripe, payload, done);
@@ -197,7 +201,8 @@ void Shards::make_way(const MendingPtr& job) {
 
 void Shards::begin(const MendingPtr& job) {
     const Status begun =
-        has(job->stripe.id) ? Status() : own_.begin(job->stripe, job->shard, job->lineage);
+        has(job->stripe.id) ? Status()
+                            : own_.begin(job->stripe, job->shard, job->lineage, job->storage_class);
     begun.is_ok() ? go_on(job) : end(job, begun);
 }
 

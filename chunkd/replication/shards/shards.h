@@ -20,6 +20,7 @@ struct ShardOrder {
     uint32_t shard = 0;
     store::Lineage lineage;
     std::vector<uint64_t> offline;  // holders that metad no longer waits for
+    StorageClass storage_class = {};
 };
 
 // The shards of a family's chunks form a family of their own.

@@ -571,6 +571,7 @@ DiskInfo Disk::info() {
     info.file_system = space_.file_system_id();
     info.missing = claimed_.missing;
     info.draining = draining;
+    info.storage_class = storage_class();
     info.scrubbed_at = scrub_.completed_at();
     info.scrubbed_bytes = scrub_.verified_bytes();
     info.removed = health_.is_closed();

@@ -82,7 +82,12 @@ public:
     void discard(ChunkId chunk, const Task& done);
     void discard_all(std::set<ChunkId> chunks);
 
-    bool draining = false;  // new chunks avoid it
+    bool draining = false;        // new chunks avoid it
+    StorageClass assigned_class;  // by the administrator
+    StorageClass storage_class() const {
+        return assigned_class ? assigned_class : space_.detected_class();
+    }
+    uint64_t units_needed(const Access& access);  // after prepare()
 
     ChunkTable& chunks() { return chunks_; }
     const Home& home() const { return home_; }
@@ -108,7 +113,6 @@ private:
     void begin_service();
     void stop(const Status& why);
     bool prepare_space(const Access& access, const Task& retry);
-    uint64_t units_needed(const Access& access);
     Status note_loss();
     Status make_log_room(uint64_t bytes, bool may_use_reserve);
     Status move_out(ChunkId id, std::vector<uint32_t> chunk_units, bool may_use_reserve);

@@ -65,6 +65,7 @@ DiskSpace Space::file_system() {
 void Space::note(const Result<DiskSpace>& sampled) {
     const Nanos now = loop_.now();
     if (sampled.is_ok()) {
+        if (!answer_) detected_class_ = sampled->is_flash ? kSsd : kHdd;
         answer_ = *sampled;
         answered_at_ = now;
         taken_ = taken();

@@ -39,6 +39,7 @@ public:
     DiskSpaceInfo info();
     void warn_if_small();
     uint64_t file_system_id() const { return answer_ ? answer_->file_system : 0; }
+    StorageClass detected_class() const { return detected_class_; }
 
 private:
     DiskSpace file_system();
@@ -55,6 +56,7 @@ private:
     const Home& home_;
     const Wal& wal_;
     bool reserve_open_ = false;
+    StorageClass detected_class_;  // by the first answer
 
     // The file system's last answer, its time, and how much of the space we had taken then.
     std::optional<DiskSpace> answer_;

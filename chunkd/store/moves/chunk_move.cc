@@ -37,7 +37,7 @@ BlockData unreadable_blocks(const Chunk& chunk, uint32_t first, uint32_t count) 
 void MovedUnits::note(Disk& source, const ChunkKey& key) {
     const Chunk* chunk = source.chunks().in_memory(key);
     if (chunk == nullptr || !source.home().any_shared()) return;
-    applied[key.id] = chunk->meta.applied;
+    if (!is_hint) applied[key.id] = chunk->meta.applied;
     for (const uint32_t unit : Sharing::units(source, key)) {
         if (source.home().is_shared(unit)) owners[unit] = key.id;
     }
@@ -62,10 +62,11 @@ Task ChunkMove::retry() {
 }
 
 IoPriority ChunkMove::priority() const {
-    return pass_ < kFreePasses ? IoPriority::background : IoPriority::user;
+    return pass_ < kFreePasses && !is_urgent_ ? IoPriority::background : IoPriority::user;
 }
 
 void ChunkMove::step() {
+    if (!owns_chunk_) return finish(Status(Errc::busy, "it is already moving"));
     if (const Status status = advance(); !status.is_ok()) abort(status);
 }
 
@@ -168,7 +169,7 @@ bool ChunkMove::plan_sharing(const Chunk& source, const Span& span) {
     const std::set<ChunkId> distinct(owners.begin(), owners.begin() + parts);
     ChunkTable& target = parts_.to->chunks();
     target.suggest_relatives(id_, {distinct.begin(), distinct.end()});
-    if (!head || parts > kSharedPartsMax || span.first % kUnitBlocks != 0 ||
+    if (!head || parts_.moved.is_hint || parts > kSharedPartsMax || span.first % kUnitBlocks != 0 ||
         span.first < unshared_until_)
         return false;
     const Chunk* owner = target.shows({0, head}) ? target.in_memory({0, head}) : nullptr;
@@ -302,7 +303,7 @@ void ChunkMove::abort(const Status& why) {
 }
 
 void ChunkMove::finish(const Status& status) {
-    parts_.to->chunks().suggest_relatives(id_, {});
+    if (owns_chunk_) parts_.to->chunks().suggest_relatives(id_, {});
     const Done done = done_;
     done(status);
 }

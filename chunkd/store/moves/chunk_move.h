@@ -32,6 +32,7 @@ struct MovedUnits {
 
     std::unordered_map<uint32_t, ChunkId> owners;
     std::map<ChunkId, WriteName> applied;  // of the owners, when they moved
+    bool is_hint = false;  // units may have been reused since, so the target compares the bytes
 };
 
 class ChunkMove {
@@ -47,7 +48,11 @@ public:
     // `done` may destroy the move. Unless it is ok, the chunk is still at the source. With
     // Errc::nodata the target has failed after the handover, and the source is hidden.
     ChunkMove(Parts parts, ChunkId chunk, bool accepts_damage, Done done);
-    ~ChunkMove() { parts_.gate.release_changes(id_); }
+    ~ChunkMove() {
+        if (owns_chunk_) parts_.gate.end_move(id_);
+    }
+
+    void hurry() { is_urgent_ = true; }  // a write waits for it
 
 private:
     struct Span {
@@ -76,7 +81,8 @@ private:
     const ChunkId id_;
     const bool accepts_damage_;
     const Done done_;
-    bool created_ = false;
+    const bool owns_chunk_ = parts_.gate.begin_move(id_);
+    bool created_ = false, is_urgent_ = false;
     uint32_t pass_ = 0, holds_ = 0;
     uint32_t cursor_ = 0;          // the next block to compare
     uint32_t unshared_until_ = 0;  // the target has refused to share blocks below this one

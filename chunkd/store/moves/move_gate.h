@@ -15,6 +15,14 @@ class MoveGate {
 public:
     explicit MoveGate(Loop& loop) : loop_(loop) {}
 
+    // A chunk has one move at a time. False: another has begun.
+    bool begin_move(ChunkId chunk) { return moving_.insert(chunk).second; }
+    bool is_moving(ChunkId chunk) const { return moving_.contains(chunk); }
+    void end_move(ChunkId chunk) {
+        moving_.erase(chunk);
+        release_changes(chunk);
+    }
+
     void hold_changes(ChunkId chunk) { held_.try_emplace(chunk); }
     void release_changes(ChunkId chunk);
     bool admits(const Access& access, const Task& retry);  // as ChunkStore::prepare()
@@ -27,6 +35,7 @@ public:
 
 private:
     OwnLoop loop_;
+    std::set<ChunkId> moving_;
     std::map<ChunkId, std::vector<Task>> held_, deferred_;
 };
 

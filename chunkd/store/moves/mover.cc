@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <list>
 
-#include "chunkd/store/moves/chunk_move.h"
+#include "chunkd/store/moves/class_mover.h"
 #include "chunkd/store/moves/move_plan.h"
 #include "common/base/lifetime.h"
 
@@ -23,11 +23,11 @@ constexpr double kBalanceTolerance = 0.02;
 
 bool takes_chunks(Disk& disk) { return disk.health().ok() && !disk.draining; }
 
-// The bytes that the disk would hold if all were equally full.
+// The bytes that the disk would hold if all of its class were equally full.
 double fair_bytes(const Disks& disks, Disk& disk) {
     double used = 0, capacity = 1;
     for (const auto& one : disks) {
-        if (!takes_chunks(*one)) continue;
+        if (!takes_chunks(*one) || one->storage_class() != disk.storage_class()) continue;
         const DiskSpaceInfo space = one->space().info();
         used += static_cast<double>(space.used_bytes);
         capacity += static_cast<double>(space.used_bytes + space.free_bytes);
@@ -192,13 +192,14 @@ uint64_t Mover::Sweeps::bytes_in_transit(const Disk* target) const {
 
 std::shared_ptr<Disk> Mover::Sweeps::choose_target(const MoveGroup& group) const {
     std::shared_ptr<Disk> best;
-    std::tuple<bool, bool, double> best_rank;  // the lowest wins
+    std::tuple<bool, bool, bool, double> best_rank;  // the lowest wins
     for (const auto& disk : disks) {
         const uint64_t coming = bytes_in_transit(disk.get());
         if (disk == source_ || !takes_chunks(*disk) || disk->load().stalled ||
             disk->space().info().free_bytes <= group.bytes + coming)
             continue;
-        const std::tuple rank{!has_relative(*disk, group),
+        const std::tuple rank{disk->storage_class() != source_->storage_class(),
+                              !has_relative(*disk, group),
                               disk->load().slow,
                               excess_bytes(disks, *disk) + static_cast<double>(coming)};
         if (best && best_rank <= rank) continue;
@@ -206,12 +207,14 @@ std::shared_ptr<Disk> Mover::Sweeps::choose_target(const MoveGroup& group) const
         best_rank = rank;
     }
     if (!best || drains_) return best;
+    const auto [changes_class, lacks_relative, is_slow, target_excess] = best_rank;
+    if (changes_class) return nullptr;
     // An interrupted group is completed. Other moves must bring both disks closer to their share.
-    if (group.chunks.front().trash != 0 && !std::get<0>(best_rank)) return best;
+    if (group.chunks.front().trash != 0 && !lacks_relative) return best;
     const double excess =
         excess_bytes(disks, *source_) - static_cast<double>(bytes_in_transit(nullptr));
-    const double gap = std::min(excess, -std::get<2>(best_rank));
-    return !std::get<1>(best_rank) && static_cast<double>(group.bytes) < 2 * gap ? best : nullptr;
+    const double gap = std::min(excess, -target_excess);
+    return !is_slow && static_cast<double>(group.bytes) < 2 * gap ? best : nullptr;
 }
 
 void Mover::Sweeps::advance(LaneAt lane) {
@@ -288,10 +291,21 @@ MoveProgress Mover::Sweeps::progress() const {
 }
 
 Mover::Mover(ChunkStore& store, Task rolled_back)
-    : sweeps_(std::make_unique<Sweeps>(
-          store.loop_, store, store.disks_, *store.gate_, std::move(rolled_back))) {}
+    : class_mover_(*store.class_mover_),
+      sweeps_(
+          std::make_unique<Sweeps>(store.loop_, store, store.disks_, *store.gate_, rolled_back)) {
+    class_mover_.paused = false;
+    class_mover_.rolled_back = std::move(rolled_back);
+}
 
-Mover::~Mover() = default;
+Mover::~Mover() {
+    class_mover_.paused = true;
+    class_mover_.rolled_back = nullptr;
+}
+
+void Mover::set_class(size_t disk, StorageClass assigned) {
+    sweeps_->disks[disk]->assigned_class = assigned;
+}
 
 void Mover::set_draining(size_t disk, bool draining) {
     if (std::exchange(sweeps_->disks[disk]->draining, draining) != draining) sweeps_->restart();
@@ -299,7 +313,8 @@ void Mover::set_draining(size_t disk, bool draining) {
 
 bool Mover::is_empty(size_t disk) const {
     Disk& one = *sweeps_->disks[disk];
-    return one.chunks().living() == 0 && one.chunks().hidden().empty() && !sweeps_->is_source(one);
+    return one.chunks().living() == 0 && one.chunks().hidden().empty() &&
+           !sweeps_->is_source(one) && !class_mover_.is_source(one);
 }
 
 void Mover::set_balancing(bool balancing) {
@@ -307,6 +322,7 @@ void Mover::set_balancing(bool balancing) {
 }
 
 void Mover::set_paused(bool paused) {
+    class_mover_.paused = paused;
     if (!std::exchange(sweeps_->paused, paused) || paused) return;
     const auto is_draining = [](const auto& disk) { return disk->draining; };
     if (sweeps_->balancing || std::ranges::any_of(sweeps_->disks, is_draining)) sweeps_->restart();

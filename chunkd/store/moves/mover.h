@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Mover: empties the draining disks of a store, and on request evens out the fill of the others.
+// A balance stays within each storage class, and a drain does so while the class has room.
 //
 // It sweeps one source at a time. Each group of relatives (move_plan.h) goes to one target, chunk
 // by chunk (chunk_move.h); small groups move side by side. It keeps no state on disk: a sweep after
@@ -27,6 +28,7 @@ public:
     Mover(ChunkStore& store, Task rolled_back);
     ~Mover();  // only when the store stops: the chunks in transit stay unacknowledged
 
+    void set_class(size_t disk, StorageClass assigned);  // 0: as detected
     void set_draining(size_t disk, bool draining);
     bool is_empty(size_t disk) const;  // durably
     // It ends by itself. A stop lets the groups in transit arrive.
@@ -37,6 +39,7 @@ public:
 
 private:
     class Sweeps;
+    ClassMover& class_mover_;
     const std::unique_ptr<Sweeps> sweeps_;
 };
 
