@@ -93,12 +93,22 @@ const trash = ({ items, next }) => [
   next && restIn("lumeofs trash list"),
 ];
 
+const classTable = (classes) => table(classes, {
+  Class: (one) => h("b", one.name),
+  "Space before replication": (one) => h("div.space",
+    fill(`Space used on ${one.name}`, (100 * one.used_bytes) / (one.used_bytes + one.free_bytes || 1)),
+    `${size(one.used_bytes)} used, ${size(one.free_bytes)} free`),
+  "#Servers": (one) => whole(one.servers),
+  "#Disks": (one) => whole(one.disks),
+});
+
 export function capacity({ status }, where) {
   const volume = chooseVolume(status, where);
   const remark = (points) => h("p.more", forecast(points));
   const owners = askPages(`/owner-quotas?limit=1000&${volume.parameter}`, { every: EVERY_MS });
   return [
     plots(where.query, { topic: "space", usual: "month", remark }),
+    status.capacity?.classes?.length > 1 && section("Storage classes", classTable(status.capacity.classes)),
     largest(volume, where.query),
     section("Directory quotas", answer(ask(`/quotas?${volume.parameter}`, EVERY_MS), directoryQuotas)),
     section("Users and groups", answer(owners, ownerQuotas)),

@@ -44,6 +44,7 @@ function diskTable(items, { status, nodes }) {
   return table(items, {
     Server: (disk) => [nodeLink(disk.node_id), h("div.small.text", hosts.get(disk.node_id) ?? disk.host)],
     Path: (disk) => h("span.path", disk.path),
+    Class: (disk) => disk.class,
     State: (disk) => state(disk.state, { ok: "good", failed: "bad" }[disk.state] ?? "warn"),
     Space: (disk) => (disk.total_bytes
       ? h("div.space", fill(`Space used or reserved on ${disk.path}`, 100 * unavailableShare(disk)),

@@ -23,15 +23,19 @@ std::string layout_text(const Json& chunk) {
 // Each gets "layout" and "nodes": the primary first, and with its state one that is not online.
 std::vector<Json> with_nodes(std::vector<Json> chunks, std::string_view key) {
     for (Json& chunk : chunks) {
-        std::vector<std::string> nodes;
+        std::vector<std::string> nodes, classes;
         for (const Json& copy : chunk["replicas"].items()) {
             const std::string note =
                 copy[copy["role"].text() == "joining" ? "role" : "state"].text();
+            classes.push_back(copy["class"].is_null() ? "?" : copy["class"].text());
             const bool is_parity = copy["role"].text() == "parity";
             nodes.push_back(copy[key].text() + (is_parity ? "(parity)" : "") +
                             (note == "online" ? "" : "(" + note + ")"));
         }
         chunk.set("nodes", format("{}", fmt::join(nodes, " ")));
+        if (!classes.empty() && std::ranges::count(classes, classes.front()) == std::ssize(classes))
+            classes.resize(1);
+        chunk.set("class", format("{}", fmt::join(classes, ",")));
         chunk.set("layout", layout_text(chunk));
     }
     return chunks;
@@ -102,7 +106,7 @@ int show_file(Call& call) {
         if (chunks.empty()) return head;
         return head + table_text(chunks,
                                  "INDEX=index CHUNK=chunk_id STATE=state LENGTH=size "
-                                 "LAYOUT=layout NODES=nodes");
+                                 "LAYOUT=layout CLASS=class NODES=nodes");
     });
 }
 

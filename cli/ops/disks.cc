@@ -9,7 +9,8 @@ namespace lumeofs::cli {
 namespace {
 
 constexpr std::string_view kDiskColumns =
-    "DISK=path STATE=state CHUNKS=chunks USED=used_bytes FREE=free_bytes TOTAL=total_bytes";
+    "DISK=path STATE=state CHUNKS=chunks USED=used_bytes FREE=free_bytes TOTAL=total_bytes "
+    "CLASS=class";
 
 std::vector<Json> disk_rows(const Json& server) {
     std::vector<Json> disks = server["disks"].items();
@@ -98,11 +99,15 @@ int list_disks(Call& call) {
     return tell_disks(call, call.ask("GET /nodes/*/disks"));
 }
 
-int add_disk(Call& call) { return open_disk(call, "POST /nodes/*/disks anyway"); }
+int add_disk(Call& call) { return open_disk(call, "POST /nodes/*/disks anyway class"); }
 int replace_disk(Call& call) { return open_disk(call, "POST /nodes/*/disks/replace with anyway"); }
 
 int remove_disk(Call& call) {
     return tell_disks(call, call.ask(disk_request(call, "DELETE /nodes/*/disks lost anyway")));
+}
+
+int set_disk_class(Call& call) {
+    return tell_disks(call, call.ask(disk_request(call, "POST /nodes/*/disks/class class")));
 }
 
 int drain_disk(Call& call) {

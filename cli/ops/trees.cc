@@ -31,7 +31,11 @@ std::string policy_text(const Json& answer) {
     std::string text = printable(answer["path"].text()) + ": " + policy.substr(0, policy.find(','));
     if (!answer["cold_seconds"].is_null())
         text += ", cold after " + span_of(answer["cold_seconds"]);
+    if (std::ranges::count(policy, ',') == 2)
+        text += ", then " + policy.substr(policy.rfind(',') + 1);
     text += answer["inherited"].flag() ? " (inherited)\n" : "\n";
+    if (policy.find('@') != policy.npos && answer["moves"]["left"].number() > 0)
+        text += "  in the whole volume, " + task_text(answer["moves"]) + "\n";
     for (const Json& some : answer["waiting"].items()) {
         text += "  in the whole cluster " + count_text(some["chunks"].number(), "chunk") +
                 " to be erasure-coded, waiting for " + printable(some["for"].text()) + "\n";

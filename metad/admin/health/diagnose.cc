@@ -7,6 +7,7 @@
 #include "metad/admin/health/chunk_titles.h"
 #include "metad/admin/health/host_problems.h"
 #include "metad/admin/health/quota_states.h"
+#include "metad/admin/health/storage_classes.h"
 #include "metad/admin/health/volume_trouble.h"
 #include "metad/service/repair/planner.h"
 
@@ -556,6 +557,7 @@ std::vector<Problem> diagnose(const Facts& facts) {
     }
     diagnose_restore(facts, found);
     look_at_conversions(facts, found);
+    diagnose_classes(facts, found);
     look_at_places(facts, found);
     look_at_clients(facts, found);
     if (facts.is_stopped)

@@ -154,6 +154,8 @@ struct Facts {
     NewerFiles newer;
     uint64_t unknown_copies = 0, unknown_bytes = 0;  // that the restored metadata does not know
     Progress repair{"repair"}, rebalance{"rebalance"};
+    Progress policy_moves{"policy moves"};
+    std::map<std::string, uint64_t> off_class;  // chunks, by the class that has no room for them
 
     std::vector<VolumeFacts> volumes;
     std::string why_not_whole = "the chunks are being counted: try again";

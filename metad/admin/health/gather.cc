@@ -5,6 +5,7 @@
 
 #include "common/base/words.h"
 #include "metad/admin/health/quota_states.h"
+#include "metad/admin/health/storage_classes.h"
 #include "metad/jobs/base/paths.h"
 #include "metad/namespace/records/nodes.h"
 #include "metad/namespace/records/restore.h"
@@ -300,6 +301,7 @@ Facts gather(const LeaderParts& at,
     name_damaged_files(at, damaged, paths, &facts);
     facts.repair = repair_of(leader, count, repair_due_since);
     facts.rebalance = rebalance_of(at);
+    gather_classes(at, &facts);
     if (const auto fence = record::WriteFence::load(leader.records()))
         facts.fenced_for = std::max<Nanos>(0, leader.loop.wall_now() - fence->since);
     facts.is_stopped = leader.settings.group == 0 && leader.is_stopped();

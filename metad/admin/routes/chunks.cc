@@ -7,6 +7,7 @@
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/legacy_fields.h"
 #include "metad/admin/routes/node_names.h"
+#include "metad/admin/routes/replica_classes.h"
 #include "metad/service/chunks/copy_checks.h"
 #include "metad/service/repair/shard_keeper.h"
 
@@ -186,6 +187,7 @@ void show_file(Office& at, const ApiRequest& request, const ApiDone& done) {
     const auto layout = state.layout(ino, first, UINT32_MAX - first, SessionId{}, false);
     uint32_t next = layout.next_index;
     std::vector<Json> chunks;
+    std::vector<ChunkId> stored;
     for (const auto& grant : layout.grants) {
         if (chunks.size() == kChunksPerPage / 2) {
             next = grant->index;
@@ -193,6 +195,7 @@ void show_file(Office& at, const ApiRequest& request, const ApiDone& done) {
         }
         const auto row = state.any_chunk(ChunkId{grant->chunk});
         if (!row) continue;
+        stored.push_back(row->stripe ? row->stripe->id : row->id);
         chunks.push_back({{"chunk_id", row->id.to_string()},
                           {"index", grant->index},
                           {"size", row->length},
@@ -203,26 +206,27 @@ void show_file(Office& at, const ApiRequest& request, const ApiDone& done) {
         chunks.back().merge(legacy_chunk_fields(at.leader, *row));
     }
     const std::string name = path.empty() ? Paths(state, 400).called(ino) : path;
-    done({200,
-          {{"file_id", ino.to_string()},
-           {"file_name", name},
-           {"file_size", attr->size},
-           {"inode", ino.to_string()},
-           {"mode", fmt::format("{:06o}", attr->mode)},
-           {"nlink", attr->nlink},
-           {"uid", attr->uid},
-           {"gid", attr->gid},
-           {"allocated_bytes", attr->allocated},
-           {"mtime_at", date_text(FileTime(attr->mtime).ns())},
-           {"path", name},
-           {"size", attr->size},
-           {"allocated", attr->allocated},
-           {"mtime_ns", FileTime(attr->mtime).ns()},
-           {"inline", attr->is_inline},
-           {"incomplete", at.jobs.incomplete.is_incomplete(ino)},
-           {"open", at.leader.leases.is_open(ino)},
-           {"chunks", chunks},
-           {"next", next == 0 ? Json() : Json(std::to_string(next))}}});
+    const Json file = {{"file_id", ino.to_string()},
+                       {"policy", state.policy_of(ino).text()},
+                       {"file_name", name},
+                       {"file_size", attr->size},
+                       {"inode", ino.to_string()},
+                       {"mode", fmt::format("{:06o}", attr->mode)},
+                       {"nlink", attr->nlink},
+                       {"uid", attr->uid},
+                       {"gid", attr->gid},
+                       {"allocated_bytes", attr->allocated},
+                       {"mtime_at", date_text(FileTime(attr->mtime).ns())},
+                       {"path", name},
+                       {"size", attr->size},
+                       {"allocated", attr->allocated},
+                       {"mtime_ns", FileTime(attr->mtime).ns()},
+                       {"inline", attr->is_inline},
+                       {"incomplete", at.jobs.incomplete.is_incomplete(ino)},
+                       {"open", at.leader.leases.is_open(ino)},
+                       {"chunks", chunks},
+                       {"next", next == 0 ? Json() : Json(std::to_string(next))}};
+    answer_with_classes(at, file, stored, done);
 }
 
 }  // namespace lumeofs::metad

@@ -117,6 +117,7 @@ void add_disk_stats(const ChunkdFacts& node, DiskFiguresByPath measured, std::ve
         const Json item = {{"node_id", chunkd_name(node.id)},
                            {"host", host_of(node.address)},
                            {"path", disk.path},
+                           {"class", Json::unless_empty(StorageClass{disk.storage_class}.text())},
                            {"state", node.online() ? state : "unknown"},
                            {"total_bytes", disk.total_bytes},
                            {"free_bytes", disk.free_bytes},

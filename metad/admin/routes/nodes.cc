@@ -56,6 +56,7 @@ Json record_of(const Office& at, const Facts& facts, const ChunkdFacts& node) {
     std::vector<Json> disks;
     for (const auto& disk : node.disks) {
         disks.push_back({{"path", disk.path},
+                         {"class", Json::unless_empty(StorageClass{disk.storage_class}.text())},
                          {"uuid", disk.uuid},
                          {"state", disk.failed ? "failed" : "ok"},
                          {"total_bytes", disk.total_bytes},

@@ -3,6 +3,7 @@
 #include "common/base/text.h"
 #include "common/base/words.h"
 #include "metad/admin/health/capacity.h"
+#include "metad/admin/health/storage_classes.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/clients.h"
 
@@ -13,7 +14,36 @@ constexpr uint32_t kOwnersWithMetrics = 1'000;
 constexpr size_t kMountsWithMetrics = 500;
 constexpr size_t kLabelBytesMax = 200;
 
+void add_class_metrics(const Facts& facts, Metrics& out) {
+    std::map<std::string, uint64_t> waiting = facts.off_class;
+    for (const Json& one : classes_json(facts)) {
+        const Json labels = {{"class", one["name"]}};
+        out.gauge("class_capacity_bytes",
+                  "Size of the online disks of a storage class",
+                  one["total_bytes"],
+                  labels);
+        out.gauge("class_used_bytes",
+                  "Space that chunks use on a storage class",
+                  one["used_bytes"],
+                  labels);
+        out.gauge("class_free_bytes",
+                  "Free space on a storage class, before replication",
+                  one["free_bytes"],
+                  labels);
+        waiting.try_emplace(one["name"].text());
+    }
+    for (const auto& [name, chunks] : waiting)
+        out.gauge("class_waiting_chunks",
+                  "Chunks of the default volume for which their class has no room",
+                  chunks,
+                  {{"class", name}});
+    out.gauge("class_due_chunks",
+              "Chunks of the default volume that are to move to their class",
+              facts.policy_moves.left);
+}
+
 void add_space_metrics(const Facts& facts, Leader& leader, Metrics& out) {
+    add_class_metrics(facts, out);
     const Json capacity = capacity_json(facts);
     out.gauge(
         "raw_capacity_bytes", "Size of the online chunk servers' disks", capacity["total_bytes"]);

@@ -30,15 +30,16 @@ RuleRow read_rule(const Statement::Cursor& cursor) {
 #define LFS_QUOTAS \
     "rule INDEXED BY rule_quota WHERE bytes_soft|bytes_hard|inodes_soft|inodes_hard<>0"
 
-RuleTable::RuleTable(Db& db, InodeTable& inodes)
+RuleTable::RuleTable(Db& db, InodeTable& inodes, LateTables& late)
     : inodes_(inodes),
+      late_(late),
       select_(db, "SELECT * FROM rule WHERE ino=?1"),
       replace_(db,
                "INSERT OR REPLACE INTO rule VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13)"),
       delete_(db, "DELETE FROM rule WHERE ino=?1"),
       quotas_(db, "SELECT * FROM " LFS_QUOTAS " AND ino>?1 ORDER BY ino LIMIT ?2"),
       fewest_(db,
-              "SELECT min(CASE WHEN k>0 THEN m+1 ELSE replicas END)"
+              "SELECT min(CASE WHEN k>0 AND (replicas=0 OR replicas>m) THEN m+1 ELSE replicas END)"
               " FROM rule INDEXED BY rule_policy WHERE replicas>=0"),
       exist_(db,
              "SELECT EXISTS(SELECT 1 FROM rule INDEXED BY rule_policy WHERE replicas>=0),"
@@ -55,10 +56,23 @@ void RuleTable::look_for_any() {
     if (row.next()) any_ = {row.flag(0), row.flag(1), row.flag(2), row.flag(3)};
 }
 
+RuleRow RuleTable::with_classes(RuleRow row) {
+    if (!row.policy) return row;
+    const auto add = [&policy = *row.policy](const Statement::Cursor& found) {
+        policy.hot_class = {found.u64(0)};
+        policy.cold_class = {found.u64(1)};
+        policy.cold_replicas = found.u32(2);
+        policy.has_two_stages = policy.replicas != 0 && policy.has_cold_stage();
+    };
+    late_.select(
+        "SELECT hot_class, cold_class, cold_replicas FROM rule_class WHERE ino=?1", add, row.ino);
+    return row;
+}
+
 RuleRow RuleTable::load(InodeId ino) {
     const auto read = [&] {
         Statement::Cursor cursor = select_.start(ino);
-        return cursor.next() ? std::optional(read_rule(cursor)) : std::nullopt;
+        return cursor.next() ? std::optional(with_classes(read_rule(cursor))) : std::nullopt;
     };
     return recent_.load({ino.value}, read).value_or(RuleRow{ino});
 }
@@ -66,7 +80,11 @@ RuleRow RuleTable::load(InodeId ino) {
 size_t RuleTable::fewest_copies() {
     if (!any_.policy) return kMaxReplicas;
     Statement::Cursor cursor = fewest_.start();
-    return cursor.next() ? cursor.u32(0) : 1;
+    uint32_t fewest = cursor.next() ? cursor.u32(0) : 1;
+    late_.select(
+        "SELECT cold_replicas FROM rule_class WHERE cold_replicas>0 ORDER BY 1 LIMIT 1",
+        [&fewest](const Statement::Cursor& row) { fewest = std::min(fewest, row.u32(0)); });
+    return fewest;
 }
 
 void RuleTable::save(const RuleRow& row) {
@@ -88,6 +106,15 @@ void RuleTable::save(const RuleRow& row) {
                      row.inodes.since,
                      row.grace.value_or(kNotSet));
     }
+    if (policy.needs_classes()) {
+        late_.change("INSERT OR REPLACE INTO rule_class VALUES(?1,?2,?3,?4)",
+                     row.ino,
+                     policy.hot_class.value,
+                     policy.cold_class.value,
+                     policy.cold_replicas);
+    } else {
+        late_.change("DELETE FROM rule_class WHERE ino=?1", row.ino);
+    }
     recent_.forget({row.ino.value});
     nearest_.clear();
     look_for_any();
@@ -96,7 +123,7 @@ void RuleTable::save(const RuleRow& row) {
 std::vector<RuleRow> RuleTable::page_of_quotas(InodeId after, uint32_t limit) {
     std::vector<RuleRow> found;
     for (Statement::Cursor cursor = quotas_.start(after, limit); cursor.next();)
-        found.push_back(read_rule(cursor));
+        found.push_back(with_classes(read_rule(cursor)));
     return found;
 }
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "metad/namespace/tables/inode_table.h"
+#include "metad/namespace/tables/late_tables.h"
 
 namespace lumeofs::metad {
 
@@ -24,7 +25,7 @@ public:
         "CREATE INDEX rule_trash ON rule(ino) WHERE trash>=0;"
         "CREATE INDEX rule_quota ON rule(ino)"
         " WHERE bytes_soft|bytes_hard|inodes_soft|inodes_hard<>0";
-    RuleTable(Db& db, InodeTable& inodes);
+    RuleTable(Db& db, InodeTable& inodes, LateTables& late);
 
     RuleRow load(InodeId ino);      // one that says nothing, if there is none
     void save(const RuleRow& row);  // one that says nothing is removed
@@ -53,8 +54,10 @@ private:
         bool policy = false, trash = false, quota = false, owner_quota = false;
     };
     Nearest nearest(InodeId ino);
+    RuleRow with_classes(RuleRow row);
 
     InodeTable& inodes_;
+    LateTables& late_;
     Statement select_;
     Statement replace_;
     Statement delete_;

@@ -15,7 +15,7 @@ uint64_t capacity_under(const Policy& policy, const std::vector<uint64_t>& bytes
     const size_t shards = policy.k + policy.m;
     if (policy.is_coded() && bytes.size() >= shards)
         return spread_capacity(bytes, shards) * policy.k;
-    return spread_capacity(bytes, policy.replicas);
+    return spread_capacity(bytes, policy.final_replicas());
 }
 
 bool is_freeing(const Leader& leader, const LiveNode& node) {
@@ -64,6 +64,33 @@ ClusterSpace cluster_space(const Leader& leader, const Policy& policy, bool is_u
     ClusterSpace space;
     space.used = policy.stored_in(used);
     space.free = rooms.size() < least ? 0 : capacity_under(policy, rooms);
+    space.total = std::max(capacity_under(policy, totals), space.used + space.free);
+    return space;
+}
+
+std::optional<ClusterSpace> final_class_space(const Leader& leader, const Policy& policy) {
+    if (!policy.final_class()) return std::nullopt;
+    SharedDisks shared;
+    std::vector<std::pair<std::string, const LiveNode*>> counted;
+    for (const NodeRow& row : leader.node_rows()) {
+        const LiveNode* node = leader.nodes.find(row.id);
+        if (!node || leader.is_removed(row.id) || leader.is_decommissioning(row.id) ||
+            leader.state_of(row.id) == wire::NodeState::offline)
+            continue;
+        shared.add(row.address, node->disks);
+        counted.emplace_back(row.address, node);
+    }
+    std::vector<uint64_t> totals, rooms;
+    uint64_t used = 0;
+    for (const auto& [address, node] : counted) {
+        const ClassSpace own = shared.class_share(address, node->disks, policy.final_class());
+        used += own.used;
+        if (own.disks > 0) totals.push_back(own.total);
+        if (own.free >= kChunkSize) rooms.push_back(own.free);
+    }
+    if (rooms.size() < (policy.is_coded() ? policy.k + policy.m : policy.final_replicas()))
+        return std::nullopt;
+    ClusterSpace space{0, policy.stored_in(used), capacity_under(policy, rooms)};
     space.total = std::max(capacity_under(policy, totals), space.used + space.free);
     return space;
 }

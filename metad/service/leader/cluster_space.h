@@ -13,6 +13,9 @@ struct ClusterSpace {  // in bytes of file data
 // `is_upper_bound`: offline nodes count, and so does each of the chunkds that seem to share a disk.
 // Decisions to delete data use this bound.
 ClusterSpace cluster_space(const Leader& leader, const Policy& policy, bool is_upper_bound);
+// Of the class on which the policy's data ends up. Nothing if it names none, or if too few servers
+// have room there, so that other classes are used.
+std::optional<ClusterSpace> final_class_space(const Leader& leader, const Policy& policy);
 
 // The chunkds have not yet reported the space of all deletions and truncations. This ends after ten
 // seconds without progress, so that a stream of small deletions cannot postpone ENOSPC.

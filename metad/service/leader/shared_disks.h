@@ -14,6 +14,7 @@
 
 #include "common/base/words.h"
 #include "common/wire/messages.h"
+#include "metad/service/leader/class_space.h"
 
 namespace lumeofs::metad {
 
@@ -43,6 +44,16 @@ public:
             reported.free -= std::min(reported.free, of_others(disk.unallocated_bytes));
         }
         return reported;
+    }
+
+    // The same for the node's disks of one class.
+    ClassSpace class_share(std::string_view address,
+                           std::vector<wire::DiskInfoT> disks,
+                           StorageClass only) const {
+        std::erase_if(disks, [only](const auto& disk) { return disk.storage_class != only.value; });
+        const ClassSpace all = class_space(disks, only);
+        const NodeSpace own = share_of(address, disks, {all.total, all.free});
+        return {own.total, all.used, own.free, all.disks};
     }
 
 private:
