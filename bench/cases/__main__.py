@@ -13,12 +13,12 @@ from collections import defaultdict
 from ..prerequisites import require_packages
 from ..rig.commands import RUN_ERRORS, prepare
 from ..rig.settings import Hardware
-from . import caches, changes, disks, growth
+from . import caches, changes, classes, disks, growth, repair
 from .support import Outcome, Site
 
 CASES = {
     case.__name__.replace("_", "-"): case
-    for case in changes.CASES + caches.CASES + growth.CASES + disks.CASES
+    for case in changes.CASES + caches.CASES + growth.CASES + disks.CASES + repair.CASES + classes.CASES
 }
 
 

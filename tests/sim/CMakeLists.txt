@@ -6,7 +6,7 @@ add_executable(lumeo_sim sim_main.cc planted.cc run.cc trouble.cc trouble_kinds.
     kernel.cc lease_watch.cc lock_book.cc lockers.cc name_kernel.cc name_history.cc namers.cc nester.cc
     program.cc keepers.cc keepers_snapshots.cc borrower.cc depositor.cc stripers.cc appender.cc pollers.cc
     volumes.cc pending_files.cc claimer.cc publisher.cc overwriter.cc launcher.cc uploader.cc loaders.cc
-    maintainer.cc)
+    trouble_classes.cc class_watch.cc swapper.cc maintainer.cc)
 set_target_properties(lumeo_sim PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
 target_link_libraries(lumeo_sim PRIVATE lumeo_simcluster)
 set(sim $<TARGET_FILE:lumeo_sim>)
@@ -31,6 +31,7 @@ lumeo_seeds(smoke 6 100)
 lumeo_seeds(wrong_row 1 10 wrong-row,-all)
 lumeo_seeds(moves 2 10 only-moves,-all)
 lumeo_seeds(coding 3 30 coding)
+lumeo_seeds(classes 4 100 classes,flash-full,lose-flash,kill,power-fails,snapshots,clones,often-calm,brief,-all)
 lumeo_seeds(locks 4 30 only-lockers)
 lumeo_seeds(names 5 30 only-namers)
 lumeo_seeds(keepers 3 30 only-keepers)
@@ -42,6 +43,7 @@ lumeo_seeds(keys 3 20 keys)
 lumeo_seeds(stripers 3 20 only-sharers,appenders,pollers,loaders)
 lumeo_seeds(publishers 4 60 only-publishers)
 lumeo_seeds(deployers 3 30 deployers,maintenance,kill,pause-leader,client-sleeps,reset,-all)
+lumeo_seeds(swappers 1 20 deployers,only-namers,kill,pause-leader,reset,-all)
 lumeo_seeds(format_2 1 20 format-2,publishers,host-loss,cut-with-leader)
 lumeo_seeds(volumes 3 40 volumes)
 

@@ -106,6 +106,7 @@ void Checkers::copies() {
     metad::MetadServer* leader = cluster_.leader();
     if (leader == nullptr) return;
     for (const metad::ChunkRow& row : leader->state().chunks(ChunkId{}, UINT32_MAX)) {
+        if (row.stripe) continue;
         const size_t now = std::min<size_t>(row.members.size(), row.wanted);
         if (now >= std::exchange(copies_[row.id.value], now)) continue;
         cluster_.fail(

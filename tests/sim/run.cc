@@ -7,6 +7,7 @@
 
 #include "common/base/release.h"
 #include "tests/sim/checkers.h"
+#include "tests/sim/class_watch.h"
 #include "tests/sim/keepers.h"
 #include "tests/sim/lease_watch.h"
 #include "tests/sim/lockers.h"
@@ -55,12 +56,16 @@ public:
     Run(uint64_t seed, bool faults, const Wishes& wishes)
         : random_(Prng(seed).fork("run")),
           with_faults_(faults),
+          is_brief_(wishes.forces("brief")),
           cluster_(seed,
                    {.chunkds = Trouble::chunkds(seed, wishes),
                     .clients = clients(seed, wishes),
                     // Only with keys do clients have addresses that export rules can match.
                     .keys = wishes.forces("keys") || wishes.forces("maintenance"),
-                    .cold_metadata = seed % 5 == 3}),
+                    .cold_metadata = seed % 5 == 3,
+                    .with_flash = wishes.forces("classes")
+                                      ? std::max<size_t>(3, Trouble::chunkds(seed, wishes) - 1)
+                                      : 0}),
           checkers_(cluster_),
           promises_(cluster_),
           lease_watch_(cluster_, promises_),
@@ -124,6 +129,7 @@ private:
     void step() {
         cluster_.world.run_until(cluster_.world.now() + kStep);
         checkers_.tick();
+        class_watch_.tick();
         promises_.tick();
         if (shared_.lockers) lockers_.tick();
         if (shared_.namers) namers_.tick();
@@ -152,7 +158,9 @@ private:
 
     void trouble() {
         const Nanos until =
-            cluster_.world.now() + static_cast<Nanos>(random_.between(20, 90)) * kSecond;
+            cluster_.world.now() +
+            static_cast<Nanos>(is_brief_ ? random_.between(10, 25) : random_.between(20, 90)) *
+                kSecond;
         if (with_faults_) trouble_.begin();
         while (good() && cluster_.world.now() < std::max(until, trouble_.lasts_until())) {
             step();
@@ -187,6 +195,7 @@ private:
         while (good() && restful < 3) {
             for (int i = 0; i < 20 && good(); ++i) step();
             unrest = checkers_.unrest();
+            if (unrest.empty()) unrest = class_watch_.misplaced();
             restful = unrest.empty() ? restful + 1 : 0;
             if (cluster_.world.now() > healthy_by) return cluster_.fail("not healthy: " + unrest);
         }
@@ -227,9 +236,10 @@ private:
     }
 
     Prng random_;
-    const bool with_faults_;
+    const bool with_faults_, is_brief_;
     Cluster cluster_;
     Checkers checkers_;
+    ClassWatch class_watch_{cluster_};
     Promises promises_;
     LeaseWatch lease_watch_;
     Lockers lockers_;

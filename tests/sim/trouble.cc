@@ -117,6 +117,8 @@ void Trouble::begin() {
         ++fired_;
     }
     std::erase_if(chosen_, [](const Row* kind) { return kind->lasting; });
+    if (wishes_.forces("often-calm") && cluster_.copies_must_stay)
+        std::erase_if(chosen_, [](const Row* kind) { return kind->begin != &Trouble::flash_full; });
 }
 
 void Trouble::tick() {

@@ -162,6 +162,14 @@ private:
     void rotations();
     void ask(const ApiRequest& request);
 
+    // --- kinds: storage classes (trouble_classes.cc)
+    void classes();
+    void flash_full();
+    void lose_flash();
+    void often_calm();
+    Process& chunkd_with_flash();
+    void look_after_flash();
+
     // --- what they are made of (trouble.cc)
     Process& any();  // whom trouble may hit
     Process& server();

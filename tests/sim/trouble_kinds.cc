@@ -28,6 +28,7 @@ std::vector<Trouble::Row> Trouble::with_programs(std::vector<Row> faults) {
         {"only-publishers", kAlone, true, &Trouble::only_publishers, 0},
         {"deployers", kAlone, true, &Trouble::deployers, 0},
         {"maintenance", kAlone, true, &Trouble::maintenance, 0},
+        {"brief", kAlone, true, nullptr, 0},     // the faults last 10 to 25 s
         {"format-2", kAlone, true, nullptr, 0},  // see format()
         {"volumes", kAlone, true, nullptr, 0},   // a run of its own: volumes.h
         {"lockers", 4, true, &Trouble::lockers, 0},
@@ -100,6 +101,10 @@ const std::vector<Trouble::Row>& Trouble::kinds() {
         {"only-moves", kAlone, true, &Trouble::only_moves, 0},
         {"keys", kAlone, true, &Trouble::rotations, 0},  // with any others, too
         {"coding", 4, true, &Trouble::coding, 0},
+        {"classes", kAlone, true, &Trouble::classes, 0},
+        {"flash-full", kAlone, false, &Trouble::flash_full, 0},
+        {"lose-flash", kAlone, false, &Trouble::lose_flash, 0},
+        {"often-calm", kAlone, true, &Trouble::often_calm, 0},
         {"no-room", 10, false, &Trouble::no_room, kNoRoom | kEnds},
         {"long-life", 60, true, &Trouble::long_life, 0},
         {"client-sleeps", 15, false, &Trouble::client_sleeps, kSilence},

@@ -79,6 +79,7 @@ void Trouble::rotations() {
 void Trouble::operate() {
     Process* leader = leading();
     if (leader == nullptr) return;
+    look_after_flash();
     const auto members = leader->metad->raft().status().members;
     for (size_t i = 0; i < kMetads; ++i) {
         const NodeId node{cluster_.metad(i).id};

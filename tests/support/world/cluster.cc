@@ -252,6 +252,11 @@ void Cluster::start_chunkd(Process& process) {
     config.node_id = NodeId{process.id};
     config.port = static_cast<uint16_t>(kChunkdPort + process.id);
     config.data_dirs = {"/data"};
+    if (process.id < chunkd(0).id + shape_.with_flash) {
+        process.disk->model("/flash").is_flash = true;
+        config.data_dirs.emplace_back("/flash");
+        config.disks_file = "/data/chunkd.disks";
+    }
     config.masters = metad_addresses();
     config.wal_segment_size = uint64_t{9} << 19;  // the least that is allowed
     config.wal_max_size = uint64_t{36} << 20;

@@ -36,6 +36,7 @@ struct Shape {
     size_t volumes = 0;  // besides `default`: v1, v2 … The clients mount all in turn
     // Metads have almost no cache, lose pages from the page cache all the time, and read slowly.
     bool cold_metadata = false;
+    size_t with_flash = 0;  // the first chunkds have a second disk, /flash
 };
 
 enum class Kind : uint8_t { metad, chunkd, client };

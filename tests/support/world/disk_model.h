@@ -17,6 +17,8 @@ struct DiskModel {
     Nanos jitter = 0;               // the longest random delay before a job starts
     bool hung = false;              // no call completes
     Prng random{1};
+    bool is_flash = false;
+    uint64_t capacity = 0;  // not 0: SimDisk::space() reports no more, less this disk's files
 
     void transfer(const void* file, uint64_t offset, uint64_t bytes);
     void sync() {

@@ -460,7 +460,16 @@ Status SimDisk::sync_dir(const std::string& dir) {
 Result<DiskSpace> SimDisk::space(const std::string& dir) {
     LFS_TRY(check(DiskOp::space, dir, false));
     const uint64_t used = used_bytes();
-    return DiskSpace{total_, capacity_ > used ? capacity_ - used : 0};
+    const DiskModel& own = model(dir);
+    DiskSpace space{total_, capacity_ > used ? capacity_ - used : 0, 0, own.is_flash};
+    if (own.capacity == 0) return space;
+    uint64_t free = space.total_bytes = own.capacity;
+    for (const auto& [path, inode] : names_) {
+        if (&model(path) == &own)
+            free -= std::min(free, (inode->page_count() - inode->holes.size()) * kPage);
+    }
+    space.free_bytes = std::min(space.free_bytes, free);
+    return space;
 }
 
 Result<std::unique_ptr<FileLock>> SimDisk::lock(const std::string& path) {

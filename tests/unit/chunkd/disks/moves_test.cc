@@ -354,6 +354,110 @@ TEST_CASE("moves: versions and clones stay shared, with or without a family, acr
     }
 }
 
+// /one is a hard disk, and /two is flash.
+struct MixedDisks : TwoDisks {
+    void add_flash() {
+        disk.model("/two").is_flash = true;
+        REQUIRE(add("/two").is_ok());
+    }
+    Result<uint32_t> place(ChunkId chunk, StorageClass wanted) {
+        Result<uint32_t> result = Errc::timeout;
+        store->place(chunk, wanted, [&](const Result<uint32_t>& blocks) { result = blocks; });
+        REQUIRE(loop.run_until([&] { return result.code() != Errc::timeout; }));
+        return result;
+    }
+    StorageClass create_on(ChunkId chunk, StorageClass wanted) {
+        WriteRecord creation = named(chunk, RecordKind::create);
+        creation.storage_class = wanted;
+        REQUIRE(apply(creation).is_ok());
+        return store->class_of(chunk);
+    }
+};
+
+TEST_CASE("classes: new chunks take their class, and a balance stays within it") {
+    MixedDisks f;
+    for (uint64_t id = 1; id <= 4; ++id) f.fill(ChunkId{id}, pattern(kMebibyte, id));
+    f.add_flash();
+    f.mover->set_balancing(true);
+    REQUIRE(f.loop.run_until([&] { return !f.mover->is_balancing(); }));
+    CHECK(f.info(1).chunks == 0);
+    for (uint64_t id = 10; id < 30; ++id) {
+        const StorageClass wanted = id < 25 ? kSsd : kHdd;
+        CHECK(f.create_on(ChunkId{id}, wanted) == wanted);
+    }
+    f.mover->set_class(1, StorageClass::of("nvme"));
+    CHECK(f.store->class_of(ChunkId{10}).text() == "nvme");
+    CHECK(f.place(kA, kSsd).code() == Errc::nospc);
+    CHECK(f.place(ChunkId{99}, kHdd).code() == Errc::not_found);
+}
+
+TEST_CASE("classes: a chunk moves under writes, also while its disk is being drained") {
+    MixedDisks f;
+    Writer writer(f, pattern(4 * kMebibyte, 1));
+    f.fill(kA, writer.acknowledged);
+    f.add_flash();
+    f.seek_slowly();
+    writer.write();
+    CHECK(*f.place(kA, kHdd) == 0);
+    CHECK(*f.place(kA, kSsd) == 4 * kMebibyte / kBlock);
+    f.mover->set_draining(1, true);
+    f.loop.run_for(20 * kMillisecond);
+    CHECK(f.place(kA, kHdd).code() == Errc::busy);
+    REQUIRE(f.loop.run_until([&] { return f.mover->is_empty(1); }));
+    f.cut_power(1);
+    writer.check();
+    CHECK(f.store->class_of(kA) == kHdd);
+}
+
+TEST_CASE("classes: relatives that are ordered one by one stay shared") {
+    for (const bool has_family : {false, true}) {
+        CAPTURE(has_family);
+        MixedDisks f;
+        std::map<uint64_t, Bytes> contents{{1, pattern(2 * kMebibyte, 1)}};
+        f.fill(kA, contents[1]);
+        for (uint64_t id = 2; id <= 14; ++id) {
+            contents[id] = contents[id / 2];
+            std::ranges::copy(pattern(4 * kUnitBytes, id), &contents[id][id * 8 * kUnitBytes]);
+            f.fill(ChunkId{id}, contents[id], {has_family ? kA : ChunkId{}, 0}, ChunkId{id / 2});
+        }
+        const uint64_t used = f.info(0).space.used_bytes;
+        f.add_flash();
+        size_t arrived = 0;
+        for (uint64_t i = 1; i <= 14; ++i)
+            f.store->place(ChunkId{i * 5 % 14 + 1}, kSsd, [&](const auto&) { ++arrived; });
+        REQUIRE(f.loop.run_until([&] { return arrived == 14; }));
+        CHECK(f.info(1).chunks == 14);
+        CHECK(f.info(1).space.used_bytes == used);
+        for (const auto& [id, bytes] : contents)
+            CHECK(*f.get(ChunkId{id}, 0, bytes.size()) == bytes);
+    }
+}
+
+TEST_CASE("classes: a chunk that outgrows full flash continues on the hard disk") {
+    MixedDisks f;
+    f.add_flash();
+    REQUIRE(f.create_on(kA, kSsd) == kSsd);
+    f.disk.model("/two").capacity = 1;
+    f.loop.run_for(2 * kSecond);
+    const Bytes piece = pattern(kMebibyte, 1);
+    for (uint64_t at = 0; at < 12 * kMebibyte; at += kMebibyte) {
+        bool is_ready = false;
+        const Task prepare = [&] {
+            is_ready = f.store->prepare({kA, at, kMebibyte, Access::Use::write}, prepare);
+        };
+        prepare();
+        REQUIRE(f.loop.run_until([&] { return is_ready; }));
+        WriteRecord record = f.named(kA, RecordKind::data);
+        record.offset = at;
+        record.length = kMebibyte;
+        REQUIRE(f.apply(record, piece).is_ok());
+    }
+    CHECK(*f.get(kA, 0, kMebibyte) == piece);
+    CHECK(f.store->take_displaced(0, 9) == std::vector{kA});
+    CHECK(f.create_on(ChunkId{2}, kSsd) == kHdd);
+    CHECK(f.place(kA, kSsd).code() == Errc::nospc);
+}
+
 TEST_CASE("moves: an unreadable block waits for repair, and then moves as unreadable") {
     TwoDisks f;
     const Bytes bytes = pattern(64 * kBlock, 1);

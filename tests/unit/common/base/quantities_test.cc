@@ -141,6 +141,40 @@ TEST_CASE("rule values are translated, because the grammar of the Raft log never
     CHECK(!parse_policy("ec:4+2,cold=1h30m"));
 }
 
+TEST_CASE("policies with classes read back, and older policies keep their meaning") {
+    CHECK(*canonical_rule_value(kPolicyName, "replica:3@ssd,cold=1w,ec:4+2@hdd") ==
+          "replica:3@ssd,cold=7d,ec:4+2@hdd");
+    for (const char* bad : {"replica:3@",
+                            "replica:3@SSD",
+                            "replica:3@1a",
+                            "replica:3@a?",
+                            "replica:3@abcdefghijklm",
+                            "replica:3,cold=1d",
+                            "ec:2+1,cold=1d,replica:2"})
+        CHECK_FALSE(parse_policy(bad).is_ok());
+    CHECK(StorageClass::of("zzzzzzzzzzzz").value <= uint64_t{INT64_MAX});
+    const char* forms[] = {"replica:3", "replica:2", "ec:4+2", "ec:4", "replica:0", ""};
+    const char* classes[] = {"", "", "@ssd", "@zzzzzzzzzzzz", "@a-1", "@"};
+    Prng random(1);
+    int staged = 0;
+    for (int i = 0; i < 3'000; ++i) {
+        std::string text;
+        for (uint64_t part = 0, parts = random.between(1, 3); part < parts; ++part) {
+            if (part > 0) text += ",";
+            text += part == 1 ? "cold=7d" : forms[random.below(6)];
+            if (part != 1) text += classes[random.below(6)];
+        }
+        CAPTURE(text);
+        const Result<Policy> policy = parse_policy(text), old = parse_format_2_policy(text);
+        CHECK(old.is_ok() == (policy && !policy->needs_classes()));
+        if (!policy) continue;
+        CHECK(policy->text() == text);
+        if (old) CHECK(*old == *policy);
+        if (policy->has_two_stages) ++staged;
+    }
+    CHECK(staged > 50);
+}
+
 TEST_CASE("a setting accepts its own unit") {
     constexpr std::string_view kRate = "megabytes per second";
     Prng random(1);

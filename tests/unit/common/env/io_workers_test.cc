@@ -4,10 +4,13 @@
 #include <pthread.h>
 
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 #include <latch>
 
+#include "common/env/flash_detection.h"
 #include "common/env/local_address.h"
 #include "common/env/posix_file_system.h"
 #include "common/env/queued_files.h"
@@ -16,6 +19,32 @@
 
 namespace lumeofs {
 namespace {
+
+TEST_CASE("the read depth rises on flash, and not on a hard disk with some cached reads") {
+    ReadDepth depth;
+    for (int i = 0; i < 1'000; ++i) depth.note_read(kMillisecond, false);
+    CHECK(depth.value() == ReadDepth::kMin);
+    for (int i = 0; i < 1'000; ++i) depth.note_read(kMillisecond, true);
+    CHECK(depth.value() == ReadDepth::kMax);
+    for (int i = 0; i <= 100; ++i) depth.note_read(i % 10 == 0 ? 8 * kMillisecond : 0, true);
+    CHECK(depth.value() == ReadDepth::kMin);
+}
+
+TEST_CASE("flash is detected for disks and partitions") {
+    std::string sysfs = std::filesystem::temp_directory_path() / "sysfs-XXXXXX";
+    REQUIRE(mkdtemp(sysfs.data()) != nullptr);
+    for (const char* dir : {"/sda/queue", "/sda/sda1", "/dev/block"})
+        std::filesystem::create_directories(sysfs + dir);
+    std::filesystem::create_symlink("../../sda", sysfs + "/dev/block/8:0");
+    std::filesystem::create_symlink("../../sda/sda1", sysfs + "/dev/block/8:1");
+    for (const bool rotates : {true, false}) {
+        std::ofstream(sysfs + "/sda/queue/rotational") << rotates << "\n";
+        CHECK(is_on_flash("/", makedev(8, 0), sysfs) != rotates);
+        CHECK(is_on_flash("/", makedev(8, 1), sysfs) != rotates);
+    }
+    CHECK_FALSE(is_on_flash("/proc", makedev(0, 5), sysfs));
+    std::filesystem::remove_all(sysfs);
+}
 
 TEST_CASE("a process that gets no more threads runs its jobs itself") {
     RealLoop loop;
