@@ -37,6 +37,9 @@ bool TreeReads::is_below(InodeId ino, InodeId top, std::map<InodeId, bool>* know
 bool TreeReads::was_below(InodeId ino, InodeId top, uint64_t snapshot) {
     const Moment at(tables(), snapshot);
     for (uint32_t depth = 0; ino != top && depth < kDirectoriesPassedMax; ++depth) {
+        // A snapshot keeps no rows of the directories above its root.
+        if (std::map<InodeId, bool> known; tables().snapshots.of(ino).contains(snapshot))
+            return is_below(ino, top, &known);
         const std::optional<InodeRow> row = ino == kRootInode ? std::nullopt : at.inode(ino);
         if (!row) break;
         ino = row->parent;
