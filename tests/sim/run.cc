@@ -62,7 +62,7 @@ public:
                     .clients = clients(seed, wishes),
                     // Only with keys do clients have addresses that export rules can match.
                     .keys = wishes.forces("keys") || wishes.forces("maintenance"),
-                    .cold_metadata = seed % 5 == 3,
+                    .cold_metadata = seed % 5 == 3 && !wishes.forces("brief"),
                     .with_flash = wishes.forces("classes")
                                       ? std::max<size_t>(3, Trouble::chunkds(seed, wishes) - 1)
                                       : 0}),
@@ -115,7 +115,8 @@ private:
     // Half of the seeds share little and work mostly on files of their own, as programs do; in the
     // others everybody is at one or two files, keeps them open and cuts them.
     void choose_work() {
-        shared_.behind_hole = random_.chance(1, 4);
+        shared_.behind_hole = random_.chance(1, 4) && !is_brief_;
+        if (is_brief_) shared_.pause_max *= 20;
         shared_.appends = random_.chance(1, 2) ? random_.between(5, 40) : 0;
         if (random_.chance(1, 2)) return;
         shared_.files = static_cast<int>(random_.between(1, Actor::kSharedFiles));
@@ -159,7 +160,7 @@ private:
     void trouble() {
         const Nanos until =
             cluster_.world.now() +
-            static_cast<Nanos>(is_brief_ ? random_.between(10, 25) : random_.between(20, 90)) *
+            static_cast<Nanos>(is_brief_ ? random_.between(5, 10) : random_.between(20, 90)) *
                 kSecond;
         if (with_faults_) trouble_.begin();
         while (good() && cluster_.world.now() < std::max(until, trouble_.lasts_until())) {

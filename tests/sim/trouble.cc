@@ -107,6 +107,11 @@ void Trouble::begin() {
                                     : static_cast<Nanos>(random_.between(200, 3000)) * kMillisecond;
     quick_ = random_.chance(1, 2);
     clients_too_ = random_.chance(2, 3);
+    if (wishes_.forces("brief")) {
+        gap_max_ = 2 * kSecond;
+        quick_ = true;
+        clients_too_ = false;  // their sessions would take a minute to end
+    }
     next_ = cluster_.world.now() + kSecond;
     for (const Row* kind : chosen_) {
         LFS_LOG(info, "trouble of this run: {}", kind->name);

@@ -22,7 +22,8 @@ void Trouble::classes() {
                                          "replica:3@ssd,cold=2s,replica:3@hdd",
                                          "replica:3@ssd,cold=1s,ec:2+1@hdd",
                                          "ec:2+1@ssd,cold=0"};
-    cluster_.codes = true;
+    if (!std::exchange(cluster_.codes, true))  // the chunkds have yet to report their disks
+        return later(kSecond / 4, [this] { classes(); });
     ask({"PUT",
          "/policy",
          {{"path", "/"}, {"policy", kPolicies[random_.below(std::size(kPolicies))]}}});
@@ -31,7 +32,7 @@ void Trouble::classes() {
                                 {"class", random_.chance(1, 2) ? "hdd" : "auto"}};
         ask({"POST", disks_route(chunkd_with_flash(), "class"), arguments});
     }
-    later(static_cast<Nanos>(random_.between(2, 10)) * kSecond, [this] { classes(); });
+    later(static_cast<Nanos>(random_.between(1, 4)) * kSecond, [this] { classes(); });
 }
 
 // The hard disks have room, so no program may notice.

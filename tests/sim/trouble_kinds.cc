@@ -28,7 +28,7 @@ std::vector<Trouble::Row> Trouble::with_programs(std::vector<Row> faults) {
         {"only-publishers", kAlone, true, &Trouble::only_publishers, 0},
         {"deployers", kAlone, true, &Trouble::deployers, 0},
         {"maintenance", kAlone, true, &Trouble::maintenance, 0},
-        {"brief", kAlone, true, nullptr, 0},     // the faults last 10 to 25 s
+        {"brief", kAlone, true, nullptr, 0},     // 5 to 10 s of dense faults, and less work
         {"format-2", kAlone, true, nullptr, 0},  // see format()
         {"volumes", kAlone, true, nullptr, 0},   // a run of its own: volumes.h
         {"lockers", 4, true, &Trouble::lockers, 0},
