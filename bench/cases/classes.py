@@ -14,7 +14,6 @@ from ..rig.sandbox import opened, wait_until
 from .support import Outcome, Outcomes, Site
 
 SPEEDS = {"ssd": (0.1, 2000), "hdd": (8, 150)}  # ms, MB/s
-HOT_MIB = 96
 PHASE_SECONDS = 3
 
 
@@ -34,7 +33,7 @@ def prepare(system: LumeoFS, names: list[str], cold_files: int) -> None:
     for number in range(cold_files):
         write_durably(system.mounts[0] / f"cold/{number}", DATA * 8)
     for name in "first", "second":
-        write_durably(system.mounts[0] / name, DATA * HOT_MIB)
+        write_durably(system.mounts[0] / name, DATA * 2 * cold_files)
     system.make_cold()
     system.rig.wait_for_idle_disks()
     for host in system.rig.servers:
@@ -44,7 +43,8 @@ def prepare(system: LumeoFS, names: list[str], cold_files: int) -> None:
 
 def rates(system: LumeoFS, file: str) -> dict[str, float]:
     """No block is read twice, so no read comes from a cache."""
-    block, places, found = mmap.mmap(-1, BLOCK), list(range(0, HOT_MIB * MIB, BLOCK)), {}
+    size = (system.mounts[0] / file).stat().st_size
+    block, places, found = mmap.mmap(-1, BLOCK), list(range(0, size, BLOCK)), {}
     random.Random(1).shuffle(places)
     with opened(system.mounts[0] / file, os.O_RDWR | os.O_DIRECT | os.O_DSYNC) as descriptor:
         for name, call in ("random reads", os.preadv), ("synced writes", os.pwritev):

@@ -98,6 +98,8 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
      }},
     {"REBALANCING", [](Facts& f) { f.rebalance.state = "running"; }},
     {"MOVE_STUCK", [](Facts& f) { f.rebalance.state = "stuck"; }},
+    {"CLASS_SHORT", [](Facts& f) { f.off_class["ssd"] = 1; }},
+    {"CLASS_MOVING", [](Facts& f) { f.policy_moves.left = 1; }},
     {"CONVERTING", [](Facts& f) { f.to_convert[Planner::kTurn] = 1; }},
     {"CONVERSION_BLOCKED", [](Facts& f) { f.to_convert[Planner::kNodes] = 1; }},
     {"KEY_EXPIRING",
