@@ -97,6 +97,7 @@ def shifted_namespace():
 
 def mapped_trash():
     sh("cp $(command -v lumeofs) tool")  # the build directory may be private
+    os.setxattr("mnt/ids", "lumeofs.trash", b"1h")
     as_user(100_005, "echo text >shifted/own/file; sync shifted/own/file; rm shifted/own/file")
     as_user(5, "./tool trash list --mine mapped/ids", sees="own/file")
     as_user(5, "./tool trash list --mine shifted", sees="id-mapped mount", status=1)

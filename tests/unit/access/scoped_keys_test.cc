@@ -20,6 +20,11 @@ std::string column_of(const ApiAnswer& list, const char* field) {
     return text;
 }
 
+void begin_rotation(Locked& cluster) {
+    REQUIRE(cluster.order({"DELETE", "/tokens/admin"}).is_ok());  // nobody would renew it
+    REQUIRE(cluster.order({"POST", "/keys/rotate"}).is_ok());
+}
+
 // /managed/data/file and /other, and a manager of /managed.
 struct Managed {
     explicit Managed(size_t metads = 1) : c(1, metads) { become({{"name", "manager"}}); }
@@ -239,7 +244,7 @@ TEST_CASE_FIXTURE(Managed, "scoped keys: retirement waits for the stored copies"
     const auto mounted = c.mount(issued({{"name", "mounted"}}));
     const auto own_mount = c.mount(manager->keys->current());
     const auth::Token old = issued();
-    REQUIRE(c.order({"POST", "/keys/rotate"}).is_ok());
+    begin_rotation(c);
     c.run_for(45 * kSecond);
     const auto behind = [this] { return c.order({"GET", "/keys"}).json["behind"].items().size(); };
     const auth::Token renewed = token_in(ask("POST", "/login/renew").json["key"]);
@@ -292,7 +297,7 @@ TEST_CASE("scoped keys: a gateway obtains only S3 keys, in the valid generations
         CAPTURE(id);
         CHECK(find(id).status == (id == first ? 200 : 404));
     }
-    REQUIRE(c.order({"POST", "/keys/rotate"}).is_ok());
+    begin_rotation(c);
     const auto reissue = [&c](const std::string& name) {
         return c.order({"POST", "/tokens/" + name + "/reissue", {{"stored", 2}}}).json;
     };
