@@ -22,8 +22,9 @@ from pathlib import Path
 from typing import TypeVar
 
 sys.path.insert(0, os.path.dirname(__file__) + "/../tests/support/lab")
-from gateways import Client, create_access_key, loopback_bytes, response_on, start_gateway
-from lab import Lab, run_apart, sh, until
+from gateways import (  # type: ignore  # noqa: E402
+    Client, create_access_key, loopback_bytes, response_on, start_gateway)
+from lab import Lab, run_apart, sh, until  # type: ignore  # noqa: E402
 
 MIB = 1 << 20
 BLOCK = os.urandom(MIB)
@@ -37,6 +38,10 @@ def seconds_of(work: Callable[[Item], object], items: Iterable[Item], threads: i
     with ThreadPoolExecutor(threads) as pool:
         list(pool.map(work, items))
     return time.perf_counter() - began
+
+
+def medians(rounds: Iterable[Iterable[float]]) -> list[float]:
+    return [statistics.median(column) for column in zip(*rounds)]
 
 
 def judge(what: str, value: float, relation: str, target: float) -> bool:
@@ -84,7 +89,7 @@ def large(client: Client, scale: int) -> list[bool]:
                        seconds_of(lambda name: put_stream(client, name, size), key),
                        seconds_of(read_file, key),
                        seconds_of(lambda name: get_stream(client, name), file)))
-    write, put, read, get = (size / statistics.median(times) for times in zip(*rounds))
+    write, put, read, get = (size / seconds for seconds in medians(rounds))
     md5 = 64 / seconds_of(hashlib.md5, [BLOCK] * 64)
     print(f"MiB/s: write and fsync {write:.0f}, PUT {put:.0f}, read {read:.0f}, GET {get:.0f}; "
           f"MD5 alone, which the ETag needs, {md5:.0f}")
@@ -116,7 +121,7 @@ def requests_per_second(client: Client, method: str, prefix: str, count: int) ->
                     connection.sendall(waiting.pop())
                 else:
                     selector.unregister(connection)
-        return count / (time.perf_counter() - began)
+    return count / (time.perf_counter() - began)
 
 
 @contextmanager
@@ -138,6 +143,8 @@ def seaweedfs() -> Iterator[Client]:
                                             stderr=log, start_new_session=True).kill)
         until(lambda: peer.call("PUT", "bench"), 120)
         until(lambda: peer.call("PUT", "bench/first", BLOCK))
+        # It answers some of the first parallel requests with 500, while it creates its volumes.
+        until(lambda: requests_per_second(peer, "PUT", "warm", 300))
         sh("for server in 1 2 3; do ls weed/$server/bench_*.dat; done")
         yield peer
 
@@ -151,7 +158,7 @@ def small(client: Client, scale: int) -> list[bool]:
         for method in ("PUT", "GET"):
             rounds = [[requests_per_second(one, method, f"small{number}", 4000 // scale)
                        for one in (client, peer)] for number in range(3)]
-            ours, theirs = map(statistics.median, zip(*rounds))
+            ours, theirs = medians(rounds)
             print(f"4 KiB {method}/s: LumeoFS {ours:.0f}, SeaweedFS {theirs:.0f}")
             verdicts.append(judge(f"{method} against SeaweedFS", ours / theirs, ">=", 1))
     return verdicts
@@ -161,7 +168,7 @@ def completion(client: Client, scale: int) -> list[bool]:
     key, numbers = "bench/joined", range(1, 128 // scale + 1)
     upload = client.start_upload(key)
     with ThreadPoolExecutor(10) as pool:
-        etags = list(pool.map(lambda n: client.put_part(key, upload, n, BLOCK * 8), numbers))
+        etags = list(pool.map(lambda n: str(client.put_part(key, upload, n, BLOCK * 8)), numbers))
     before = loopback_bytes()
     client.complete(key, upload, dict(zip(numbers, etags)))
     moved = (loopback_bytes() - before) / MIB
@@ -184,7 +191,7 @@ def listing(client: Client, scale: int) -> list[bool]:
         assert client.call("GET", "bench", query=query).body.count(b"<Key>") == 1000
         return time.perf_counter() - began
     rounds = [[page_seconds(size, percent) for size in sizes] for percent in range(100)]
-    few, many = map(statistics.median, zip(*rounds))
+    few, many = medians(rounds)
     print(f"ms for 1,000 keys: {few * 1e3:.1f} among {sizes[0]}, {many * 1e3:.1f} among {sizes[1]}")
     return [judge("time in the large directory against the small", many / few, "<", 1.5)]
 

@@ -63,6 +63,7 @@ std::string FoundEntry::sort_key() const { return S_ISDIR(attr.mode) ? name + '/
 
 InodeId RemoteEntries::root() const { return in_.vfs->root(); }  // constant once connected
 uint32_t RemoteEntries::uid() const { return in_.caller.uid; }
+uint32_t RemoteEntries::gid() const { return in_.caller.gid; }
 
 template <typename Query>
 Result<SortedPage> RemoteEntries::ask(const char* name, const Query& query) const {

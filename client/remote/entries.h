@@ -66,6 +66,7 @@ public:
 
     InodeId root() const;
     uint32_t uid() const;
+    uint32_t gid() const;
 
     // An entry for each name of `path`, up to the first that is missing or not a directory.
     // Only the entry of the last name has a label.

@@ -7,7 +7,6 @@
 #include <map>
 #include <utility>
 
-#include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"

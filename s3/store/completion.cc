@@ -37,7 +37,8 @@ public:
                            .from = {upload_.directory.attr.ino, kUploadDataName}};
         std::unique_ptr<OpenFile> joined;
         LFS_TRY(path_.locate());
-        if (!is_in_place()) {
+        LFS_ASSIGN(const uint32_t mode, path_.file_mode());
+        if (!is_in_place(mode)) {
             LFS_ASSIGN(joined, path_.stage(condition));
             LFS_TRY(join(*joined));
             change.action = EntryChange::Action::link;
@@ -71,12 +72,12 @@ private:
         return {};
     }
 
-    bool is_in_place() const {
+    bool is_in_place(uint32_t widest_mode) const {
         const Extent& first = extents_.front();
         return data_ && extents_.size() == 1 && first.file == &*data_ && first.range.offset == 0 &&
                first.range.length == data_->attr.size && stored_.claims == 0 &&
                stored_.finished.size() == chosen_.size() &&
-               (data_->attr.mode & 0777 & ~path_.file_mode()) == 0 &&
+               (data_->attr.mode & 0777 & ~widest_mode) == 0 &&
                (data_->attr.flags & InodeFlags::kMayLackData) == 0;
     }
 

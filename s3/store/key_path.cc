@@ -6,6 +6,7 @@
 
 #include <numeric>
 
+#include "common/base/acl.h"
 #include "common/wire/label.h"
 #include "s3/store/names.h"
 
@@ -108,20 +109,32 @@ Status KeyPath::check_put(const Condition& condition) const {
 }
 
 // A new version gives others no more rights than the old one did.
-uint32_t KeyPath::file_mode() const {
-    const FoundEntry* old = entry();
-    if (!old) return 0666;
-    // With an ACL the group's bits are its mask, which fits only another ACL.
-    const bool loses_acl = (old->attr.flags & InodeFlags::kAcl) != 0 &&
-                           (deepest_parent().attr.flags & InodeFlags::kDefaultAcl) == 0;
-    return 0600 | (old->attr.mode & (loses_acl ? 0700 : 0777));
+Result<uint32_t> KeyPath::file_mode() const {
+    if (!entry() || !S_ISREG(entry()->attr.mode)) return 0666U;
+    const client::Attr &old = entry()->attr, &parent = deepest_parent().attr;
+    const uint32_t kept = 0600 | (old.mode & 0777), only_owner = kept & 0700;
+    const uint32_t group = (parent.mode & S_ISGID) != 0 ? parent.gid : entries(fs_).gid();
+    const bool inherits_acl = (parent.flags & InodeFlags::kDefaultAcl) != 0;
+    Bytes inherited;
+    if (inherits_acl) {
+        LFS_ASSIGN(inherited, fs_->get_xattr(parent.ino, std::string(kDefaultAclName)));
+    }
+    const std::optional<Acl> acl = inherits_acl ? Acl::parse(inherited) : std::nullopt;
+    if ((old.flags & InodeFlags::kAcl) == 0) {
+        if (group == old.gid && (!acl || acl->is_only_mode())) return kept;
+        return only_owner | (kept & (kept >> 3) & 7) * 011;  // the rights that everybody had
+    }
+    if (!acl || group != old.gid) return only_owner;
+    const Result<Bytes> had = fs_->get_xattr(old.ino, std::string(kAclName));
+    if (!had) return had.code() == Errc::nodata ? Status(Errc::again) : had.status();
+    return *had == acl->with_mode(old.mode).bytes() ? kept : only_owner;
 }
 
 Result<std::unique_ptr<OpenFile>> KeyPath::stage(const Condition& condition) {
     LFS_TRY(locate());
     LFS_TRY(check_put(condition));
-    return OpenFile::adopt(fs_,
-                           entries(fs_).create_unnamed(deepest_parent().attr.ino, file_mode()));
+    LFS_ASSIGN(const uint32_t mode, file_mode());
+    return OpenFile::adopt(fs_, entries(fs_).create_unnamed(deepest_parent().attr.ino, mode));
 }
 
 Result<InodeId> KeyPath::make_parents() {
@@ -148,7 +161,8 @@ Result<client::Attr> KeyPath::try_publish(EntryChange change, const Condition& c
     LFS_TRY(check_put(condition));
     LFS_ASSIGN(const InodeId parent, make_parents());
     change.at = {parent, names_.back()};
-    change.mode = is_directory_key() ? S_IFDIR | 0777 : S_IFREG | file_mode();
+    LFS_ASSIGN(const uint32_t mode, file_mode());
+    change.mode = is_directory_key() ? S_IFDIR | 0777 : S_IFREG | mode;
     if (condition.if_match || condition.if_none_match) {
         change.expected = entry() ? InodeVersion::of(entry()->attr) : InodeVersion();
     } else if (is_directory_key()) {

@@ -30,7 +30,7 @@ public:
     const FoundEntry& bucket() const { return found_.front(); }
     const FoundEntry* entry() const;  // of any type; null if there is none
     Result<ObjectInfo> object() const;
-    uint32_t file_mode() const;  // of a new version, before the umask
+    Result<uint32_t> file_mode() const;  // of a new version, before the umask
     Status check_put(const Condition& condition) const;
 
     // The following calls locate the key themselves.
