@@ -51,9 +51,13 @@ enum class Feature : uint32_t {
     key_replacement = 3,        // a session can continue with the key that replaces its own
     logged_acls = 3,            // a batch can set and remove ACLs
     retired_metad_keys = 3,     // the key generation that a former metad holds is recorded
+    due_queue = 3,              // chunks that may not match their policy are queued
     orphan_holders = 3,         // the sessions that hold an unlinked file are recorded
     quota_loans = 3,            // directories below a quota are leased, and inodes are lent
+    range_digests = 3,          // the metads store a digest of each chunkd's holdings
     recovery_copies = 3,        // files saved in a recovery directory are marked
+    scoped_keys = 3,            // keys for managers, snapshots, S3, and root without management
+    storage_classes = 3,        // policies name classes of disks, and a stage for cold data
     trash_keeps_young = 3,      // the trash keeps young files, and purges them first
     user_restore = 3,           // users restore their own files from the trash
     writer_notes = 3,           // verdicts on dormant sessions and lost changes are recorded

@@ -302,7 +302,7 @@ Files write_shards() {
         ChunkId{7}, 2, 1'001, {NodeId{1}, NodeId{2}, NodeId{3}}, ChunkId{5}, Epoch{6}};
     StoreFixture box(disk_options());
     REQUIRE(box.open().is_ok());
-    REQUIRE(ShardStore(*box.store).begin(stripe, 1, {}).is_ok());
+    REQUIRE(ShardStore(*box.store).begin(stripe, 1, {}, {}).is_ok());
     files["record"] = box.store->meta(stripe.id)->blob;
     const ShardRange table = table_of(stripe, 0), part = table_for(stripe, {2, 20, 5});
     const ShardSums sums =
