@@ -155,7 +155,7 @@ endfunction()
 
 enable_testing()
 include(tests/support/suites.cmake)
-foreach(room schema common metad chunkd client fuse mount-helper http cli mirror tests/support/world tests/unit tests/posix tests/sim
+foreach(room schema common metad chunkd client fuse mount-helper http s3 cli mirror csi tests/support/world tests/unit tests/posix tests/sim
         tests/fault tests/tidy tests/formats tests/fuzz tests/system tests/system/upgrade tests/kernels
         tests/debian bench)
     if(EXISTS ${CMAKE_SOURCE_DIR}/${room}/CMakeLists.txt)
@@ -178,7 +178,7 @@ endif()
 # mount(8) looks for its helper in /sbin and /usr/sbin only: `cmake --install build --prefix /usr`.
 set(programs lumeofs lumeofs-metad lumeofs-chunkd lumeofs-chunkd-verify lumeofs-fuse)
 list(APPEND programs lumeofs-metad-tool)
-list(APPEND programs lumeofs-mirror)
+list(APPEND programs lumeofs-s3 lumeofs-mirror)
 install(DIRECTORY scripts/ops/ DESTINATION share/lumeofs/scripts USE_SOURCE_PERMISSIONS FILES_MATCHING PATTERN *.sh)
 install(DIRECTORY scripts/migrate DESTINATION share/lumeofs USE_SOURCE_PERMISSIONS
     PATTERN README.md EXCLUDE PATTERN __pycache__ EXCLUDE)
@@ -205,4 +205,7 @@ if(TARGET liblumeofs)
     add_custom_target(system_tests)
     add_dependencies(system_tests programs lumeofs-embedded previous_release lfsx posix_conformance
         sdk_api_test)
+    if(TARGET lumeofs-csi)
+        add_dependencies(system_tests lumeofs-csi)
+    endif()
 endif()
