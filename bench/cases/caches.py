@@ -2,6 +2,7 @@
 """Cases about what a mount caches and fetches ahead."""
 
 import itertools
+import math
 import mmap
 import os
 import random
@@ -28,9 +29,14 @@ def data_set_epochs(site: Site) -> Outcomes:
     """Shuffled passes over files of 6,000 bytes that fit into the page cache."""
     files, received = site.files or 22_000, {}
     with site.cluster() as system:
-        tops = [system.mounts[0] / str(part) for part in range(4)]
-        parts = parallel(lambda top: make_tree(top, files // 4, 500, lambda: 6000), tops)
-        paths = list(itertools.chain(*parts))
+        # The rig's disks are in memory, so a large set consists of clones of its first tree.
+        trees = [system.mounts[0] / str(tree) for tree in range(math.ceil(files / 25_000))]
+        first = make_tree(trees[0], files // len(trees), 500, lambda: 6000)
+        system.drain()
+        for tree in trees[1:]:
+            system.admin("clone", "--recursive", "/0", f"/{tree.name}")
+        names = [os.path.relpath(path, trees[0]) for path in first]
+        paths = [f"{tree}/{name}" for tree in trees for name in names]
         system.make_cold()
 
         def read_all() -> None:
