@@ -62,7 +62,7 @@ public:
                     .clients = clients(seed, wishes),
                     // Only with keys do clients have addresses that export rules can match.
                     .keys = wishes.forces("keys") || wishes.forces("maintenance"),
-                    .cold_metadata = seed % 5 == 3 && !wishes.forces("brief"),
+                    .cold_metadata = seed % 5 == 3,
                     .with_flash = wishes.forces("classes")
                                       ? std::max<size_t>(3, Trouble::chunkds(seed, wishes) - 1)
                                       : 0}),
