@@ -147,14 +147,19 @@ def untar(lab, options):
 
 
 def outage(lab, options):
-    claim("outage")
-    Pod("outage", "while echo x >>/data/f; do sleep 0.1; done", sub_path=True)
+    """The kubelet calls stat on a subPath before it calls the driver, so that pod ends later."""
+    claim("whole")
+    claim("partial")
+    write = "while echo x >>/data/f; do sleep 0.1; done"
+    whole, partial = Pod("whole", write), Pod("partial", write, sub_path=True)
     servers = list(lab.running)
     for name in servers:
         lab.stop(name, signal.SIGKILL)
     try:
         until(lambda: b'"lease_valid":false' in os.getxattr("mnt", "system.lumeofs.stats"))
-        driver.delete_pods()
+        for pod in partial, whole:
+            kube.api(pod.path, "DELETE")
+        until(lambda: not kube.api(whole.path), 300)
     finally:
         for name in servers:
             lab.start(name)
