@@ -18,7 +18,8 @@ from .support import Outcome, Site
 
 CASES = {
     case.__name__.replace("_", "-"): case
-    for case in changes.CASES + caches.CASES + growth.CASES + disks.CASES + repair.CASES + classes.CASES
+    for topic in (changes, caches, growth, disks, repair, classes)
+    for case in topic.CASES
 }
 
 

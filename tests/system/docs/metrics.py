@@ -17,10 +17,12 @@ EXPORTERS = {
     ("metad", "add_tree_metrics"): "The leader",
     ("metad", "add_writer_metrics"): "The leader",
     ("metad", "add_space_metrics"): "The leader",
+    ("metad", "add_class_metrics"): "The leader",
     ("metad", "add_owner_metrics"): "The leader",
     ("metad", "add_client_metrics"): "The leader",
     ("chunkd", "add_disk_metrics"): "Every chunkd",
     ("chunkd", "metrics"): "Every chunkd",
+    ("s3", "prometheus_text"): "Every S3 gateway",
 }
 STRING = r'"(?:[^"\\\n]|\\.)*"'
 CALL = re.compile(r"(?<![\w:])(?<!void )(gauge|counter|histogram)\(")
