@@ -20,10 +20,12 @@ constexpr Nanos kRecoveryPatience = kSecond;
 }  // namespace
 
 void WaitingList::run(bool expired) {
+    if (list_.empty()) return;  // a new deque allocates
     for (auto& [deadline, task] : std::exchange(list_, {})) task(expired);
 }
 
 void WaitingList::expire(Nanos now) {
+    if (list_.empty()) return;
     WaitingList late;
     for (auto& one : std::exchange(list_, {})) {
         const bool over = one.first != 0 && one.first <= now;

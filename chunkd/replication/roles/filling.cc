@@ -13,6 +13,7 @@ namespace lumeofs::replication {
 namespace {
 
 constexpr uint32_t kCompareStep = 2048;  // blocks compared at once
+constexpr uint32_t kSmallStep = 32;      // the first step of a chunk that is no longer
 constexpr uint32_t kCopyRun = 256;       // blocks copied at once
 constexpr uint32_t kCopiesInFlight = 4;
 constexpr uint32_t kFailuresMax = 8;
@@ -84,6 +85,10 @@ void Filling::compare(bool start) {
         message.sharing_group = store::Sharing::group(host_.store(), copy_.chunk()).value;
     message.first = next_block_;
     message.count = std::min(kCompareStep, static_cast<uint32_t>(kBlocksPerChunk - next_block_));
+    // The checksums of a full step would be larger than a small chunk.
+    if (const auto own = host_.store().meta(copy_.chunk());
+        start && own && blocks_of(own->length) <= kSmallStep)
+        message.count = kSmallStep;
     host_.outside().call_node(
         node_,
         Method::compare_blocks,
@@ -107,7 +112,7 @@ void Filling::compared(bool start, const RpcReply& rpc) {
         joiner->next = joiner->acked_count = lead_.window().committed();
         stage_ = Stage::comparing;
         const VersionVector theirs = VersionVector::decode(reply->version_vector);
-        LFS_LOG(info,
+        LFS_LOG(debug,
                 "chunk {}: filling node {}, whose version compares as {} with ours",
                 copy_.chunk().value,
                 node_.value,

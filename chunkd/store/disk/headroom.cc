@@ -11,14 +11,28 @@ bool Headroom::prepare(const Access& write, const Task& retry) {
     last_owner_ = write.owner;
     if (write.priority == IoPriority::user) files_.queue().note_user();
     if (write.priority == IoPriority::user || std::exchange(has_turn_, false)) return true;
-    files_.queue().when_turn(
-        [this, kept = files_.keep_fetched(retry)](const DiskQueue::Turn& turn) {
-            has_turn_ = true;
-            kept();
+    await_turn(write.length, files_.keep_fetched(retry));
+    return false;
+}
+
+// A turn lasts until the log is synced, so small writes share one.
+void Headroom::await_turn(uint64_t bytes, Task write) {
+    constexpr uint64_t kTurnBytes = 512 << 10;
+    bytes = std::max<uint64_t>(bytes, kUnitBytes);
+    if (!next_turn_ || next_turn_->bytes + bytes > kTurnBytes) {
+        next_turn_ = std::make_shared<SharedTurn>();
+        files_.queue().when_turn([this, shared = next_turn_](const DiskQueue::Turn& turn) {
+            if (next_turn_ == shared) next_turn_.reset();
+            for (const Task& one : shared->writes) {
+                has_turn_ = true;
+                one();
+            }
             has_turn_ = false;
             if (health_.ok()) log_.wait([turn](const Status&) {});
         });
-    return false;
+    }
+    next_turn_->bytes += bytes;
+    next_turn_->writes.push_back(std::move(write));
 }
 
 void Headroom::note_write(ChunkId chunk, uint64_t offset, uint64_t length) {

@@ -43,6 +43,12 @@ private:
         Nanos full_until = 0;
     };
 
+    struct SharedTurn {
+        std::vector<Task> writes;
+        uint64_t bytes = 0;
+    };
+
+    void await_turn(uint64_t bytes, Task write);
     bool has_room(uint64_t bytes);
     bool grow_log(uint64_t segments, bool fill);  // true: it is growing
     bool grow_home(uint64_t bytes, bool is_needed);
@@ -59,7 +65,8 @@ private:
     uint64_t last_owner_ = 0;  // whose write had room last
     std::map<ChunkId, Nanos> streams_;
     Growth log_growth_, home_growth_;
-    bool has_turn_ = false;  // one background write may proceed
+    std::shared_ptr<SharedTurn> next_turn_;  // the last one that has not begun
+    bool has_turn_ = false;                  // one background write may proceed
 };
 
 }  // namespace lumeofs::store

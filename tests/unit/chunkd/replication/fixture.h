@@ -34,6 +34,7 @@ inline constexpr uint64_t kX = 77;  // the chunk of most tests
 inline std::string fill(char byte, size_t count = 6000) { return std::string(count, byte); }
 inline std::string block_of(char byte) { return fill(byte, kBlockSize); }
 
+// FakeMetad is large on purpose: tests set each of its answers and read each request.
 class FakeMetad {
 public:
     struct Node {
