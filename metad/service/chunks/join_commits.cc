@@ -9,15 +9,21 @@
 namespace lumeofs::metad {
 
 void JoinCommits::report(const wire::JoinDoneT& join, Done done) {
-    constexpr size_t kJoinsPerCommand = 128;  // within kMaxRowsPerCommand
-    if (waiting_.empty()) leader_.loop.post(leader_.guarded([this] { flush(); }));
     waiting_.push_back({join, std::move(done)});
-    if (waiting_.size() == kJoinsPerCommand) flush();
+    flush_soon();
+}
+
+void JoinCommits::flush_soon() {
+    if (!waiting_.empty() && !is_committing_ && !next_.running())
+        next_.start(0, [this] { flush(); });
 }
 
 void JoinCommits::flush() {
+    constexpr size_t kJoinsPerCommand = 128;  // within kMaxRowsPerCommand
     std::vector<Accepted> batch;
-    for (const Report& one : std::exchange(waiting_, {})) {
+    for (size_t left = kJoinsPerCommand; left > 0 && !waiting_.empty(); --left) {
+        const Report one = std::move(waiting_.front());
+        waiting_.pop_front();
         const auto row = leader_.state.chunk(ChunkId{one.join.chunk});
         if (!row) {
             answer_deleted(one);
@@ -33,6 +39,7 @@ void JoinCommits::flush() {
         }
     }
     if (!batch.empty()) commit(std::move(batch));
+    flush_soon();
 }
 
 bool JoinCommits::is_current(const wire::JoinDoneT& join, const ChunkRow& row) const {
@@ -71,7 +78,10 @@ void JoinCommits::commit(std::vector<Accepted> batch) {
     changes.reserve(batch.size());
     for (const Accepted& one : batch) changes.push_back(one.change);
     using Granted = std::vector<wire::ChunkGrantT>;
-    configs_.change(std::move(changes), [batch = std::move(batch)](const Result<Granted>& grants) {
+    is_committing_ = true;
+    auto committed = [this, batch = std::move(batch)](const Result<Granted>& grants) {
+        is_committing_ = false;
+        flush_soon();
         for (const Accepted& one : batch) {
             if (!grants) {
                 one.answer(grants.status());
@@ -81,7 +91,8 @@ void JoinCommits::commit(std::vector<Accepted> batch) {
                 std::ranges::find(*grants, one.change.chunk, &wire::ChunkGrantT::chunk);
             one.answer(own == grants->end() ? Granted() : Granted{*own});
         }
-    });
+    };
+    configs_.change(std::move(changes), std::move(committed));
 }
 
 }  // namespace lumeofs::metad

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// JoinCommits: makes filled joiners members, or gives them up. Reports that arrive in one turn of
-// the loop share a command, so that small chunks do not cost a commit each.
+// JoinCommits: makes filled joiners members, or gives them up. One command is in flight, and the
+// reports that arrive meanwhile share the next, so small chunks do not cost a commit each.
 //
 // A report counts only for the very filling that made the joiner's copy whole: of this epoch, by
 // this start of the primary. From before the primary reports until it is answered, nothing counts
@@ -9,8 +9,8 @@
 // single-thread: the metad loop.
 #pragma once
 
+#include <deque>
 #include <functional>
-#include <optional>
 #include <vector>
 
 #include "metad/service/chunks/config_service.h"
@@ -36,6 +36,7 @@ private:
         ConfigService::Grants answer;
     };
 
+    void flush_soon();
     void flush();
     bool is_current(const wire::JoinDoneT& join, const ChunkRow& row) const;
     wire::ConfigChangeT accept(const wire::JoinDoneT& join, const ChunkRow& row);
@@ -44,7 +45,9 @@ private:
 
     Leader& leader_;
     ConfigService& configs_;
-    std::vector<Report> waiting_;
+    std::deque<Report> waiting_;
+    bool is_committing_ = false;
+    Timer next_{leader_.loop};
 };
 
 }  // namespace lumeofs::metad

@@ -10,22 +10,28 @@
 namespace lumeofs::metad {
 
 std::optional<NodeId> next_home(Leader& leader, const ChunkRow& row) {
+    return next_home(leader, row, leader.candidates());
+}
+
+std::optional<NodeId> next_home(Leader& leader,
+                                const ChunkRow& row,
+                                const std::vector<Candidate>& candidates) {
+    const Nanos now = leader.loop.now();
     std::vector<NodeId> taken = row.members;
     for (const auto& [id, node] : leader.nodes) {
         const bool absent = std::find(row.absent.begin(), row.absent.end(), id) != row.absent.end();
         if (node.removals.contains(row.id) || (absent && node.full)) taken.push_back(id);
     }
-    std::vector<Candidate> reachable = favor_relatives(leader, row, leader.candidates());
+    std::vector<Candidate> reachable = favor_relatives(leader, row, candidates);
     for (Candidate& one : reachable) {
         // Its old replica may be on the slow disk, and would be refilled there.
         const bool is_slow =
             std::ranges::count(row.absent, one.node) != 0 &&
             std::ranges::any_of(leader.nodes.at(one.node).disks, &wire::DiskInfoT::slow);
-        if (is_slow || leader.complaints.between(row.members[0], one.node, leader.loop.now()))
-            one.usable = false;
+        if (is_slow || leader.complaints.between(row.members[0], one.node, now)) one.usable = false;
     }
     auto chosen = choose_nodes(reachable, 1, taken, leader.prng);
-    if (chosen.empty()) chosen = choose_nodes(leader.candidates(), 1, taken, leader.prng);
+    if (chosen.empty()) chosen = choose_nodes(candidates, 1, taken, leader.prng);
     if (chosen.empty()) return std::nullopt;
     return chosen[0];
 }

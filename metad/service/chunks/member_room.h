@@ -15,6 +15,10 @@ namespace lumeofs::metad {
 
 // The node for the next copy of the chunk: none whose old copy lies on a full disk.
 std::optional<NodeId> next_home(Leader& leader, const ChunkRow& row);
+// The same with the result of Leader::candidates(), for many chunks in one task.
+std::optional<NodeId> next_home(Leader& leader,
+                                const ChunkRow& row,
+                                const std::vector<Candidate>& candidates);
 
 struct RoomMade {
     std::optional<wire::ConfigChangeT>

@@ -279,9 +279,9 @@ bool Leader::changed_since(NodeId id, uint64_t nodes_version) const {
 }
 
 bool Leader::is_roomy() const {
-    const auto roomy = std::ranges::count_if(nodes, [this](const auto& entry) {
+    const auto roomy = std::ranges::count_if(nodes, [now = loop.now()](const auto& entry) {
         const LiveNode& node = entry.second;
-        return nodes.usable(node.node) && !node.full &&
+        return node.is_usable(now) && !node.full &&
                node.free_bytes >= std::max(node.total_bytes / 20, kRoomyBytes);
     });
     return consensus.has_room() && roomy >= std::max(1u, state.cluster().min_write_replicas);

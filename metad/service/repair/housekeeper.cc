@@ -13,7 +13,7 @@ namespace {
 
 constexpr uint32_t kRowsLookedAt = 500;  // in one turn of one duty
 constexpr uint32_t kChunksPerBeat = 64;
-constexpr uint32_t kChunksPerRound = 192;
+constexpr uint32_t kChunksPerRound = 128;
 constexpr Nanos kRoundPause = 20 * kMillisecond;  // after a long round, for clients
 constexpr uint32_t kChunksPerStep = 200;          // their changes fit into one command
 constexpr Nanos kSoughtAt = 5 * kSecond;          // one node, by the primary of a lost chunk
@@ -24,7 +24,9 @@ bool holds(const std::vector<NodeId>& nodes, NodeId node) {
 }
 
 Pace::Copy repair_copy(const ChunkRow& row, NodeId target) {
-    return {.from = row.members[0], .to = target, .bytes = row.length, .length = row.length};
+    // Relatives that are copied at the same time each send their shared blocks.
+    const uint64_t length = row.family ? kChunkSize : row.length;
+    return {.from = row.members[0], .to = target, .bytes = row.length, .length = length};
 }
 
 }  // namespace
@@ -197,7 +199,7 @@ std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
     const size_t least = std::max(1u, leader_.state.cluster().min_write_replicas);
     if (!target && expected && row.members.size() >= least) return std::nullopt;
     if (!target) {
-        const auto chosen = next_home(leader_, row);
+        const auto chosen = next_home(leader_, row, round_.candidates);
         if (!chosen) return std::nullopt;
         target = *chosen;
     }
@@ -256,7 +258,7 @@ void Housekeeper::repair_awaited(std::vector<wire::ConfigChangeT>* changes) {
             return leader_.state_of(node) == wire::NodeState::offline;
         });
         if (dead != row->members.end()) {
-            if (auto change = without(*dead, *row, leader_.candidates()))
+            if (auto change = without(*dead, *row, round_.candidates))
                 changes->push_back(std::move(*change));
         } else if (row->members.size() < leader_.state.cluster().min_write_replicas) {
             repair_page({*row}, changes);
@@ -274,7 +276,7 @@ void Housekeeper::replace_offline(std::vector<wire::ConfigChangeT>* changes) {
     std::erase_if(offline_scans_, [&](const auto& one) { return !holds(offline, one.first); });
     if (offline.empty()) return;
     if (planted_bug("metad.only_first_dead")) offline.resize(1);
-    const auto candidates = leader_.candidates();
+    const std::vector<Candidate>& candidates = round_.candidates;
     const auto share = std::max(1u, kRowsLookedAt / static_cast<uint32_t>(offline.size()));
     // A member that is removed long before it can be replaced must catch up if its node returns.
     const bool has_room =
@@ -403,7 +405,7 @@ void Housekeeper::repair(bool beat) {
     beat_due_ |= beat;
     round_due_ = repair_running_ || (pause_.running() && !beat_due_);
     if (round_due_) return;
-    round_ = {.is_beat = std::exchange(beat_due_, false)};
+    round_ = {.is_beat = std::exchange(beat_due_, false), .candidates = leader_.candidates()};
     if (round_.is_beat) forget_ended_copies();
     std::vector<wire::ConfigChangeT> changes;
     seek_holders(&changes);

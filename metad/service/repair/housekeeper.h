@@ -56,6 +56,7 @@ private:
         size_t begun = 0, refused = 0;  // copies, by the pace
         bool has_more = false;          // the next round need not wait for a copy to end
         size_t rows = 0;                // that the scans have read
+        std::vector<Candidate> candidates = {};
         bool is_held_back() const { return refused > begun; }
     };
     void clean_up();

@@ -63,7 +63,7 @@ TEST_CASE("holdings digests are built in steps, follow changes, and are read wit
     for (const char* name : {"0", "127", "128", "299"}) fs.unlink(kRoot, name);
     fs.big_file(kRoot, "meanwhile", 100);
     CHECK(fs.sm->check_invariants().empty());
-    fs.clean_all();
+    for (int steps = 0; fs.command(wire::ApplyCleanupT()).more;) REQUIRE(++steps < 20);
     const wire::RangeDigest expected = held();
     CHECK(expected.count == 297);
     const uint64_t read = fs.sm->rows_read();
