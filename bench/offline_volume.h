@@ -2,6 +2,8 @@
 // A volume's database that a benchmark fills without a running metad. single-thread.
 #pragma once
 
+#include <fmt/format.h>
+
 #include <cstdio>
 #include <ctime>
 #include <filesystem>

@@ -10,6 +10,7 @@ from ..rig.lumeofs import LumeoFS
 from .support import Outcome, Outcomes, Site, make_tree, parallel, pids, processor_seconds, seconds
 
 WRITERS = 8
+TARGET_RATE = 2580
 
 
 def replica_counts(system: LumeoFS) -> list[int]:
@@ -25,24 +26,28 @@ def repair_small_chunks(site: Site) -> Outcomes:
         def write(part: int) -> None:
             make_tree(system.mounts[0] / str(part), files // WRITERS, 500, lambda: 8192)
 
-        def await_copies(count: int) -> None:
-            while sum(replica_counts(system)[:-1]) - sum(kept) < count:
-                time.sleep(0.2)
+        def copied() -> int:
+            return sum(replica_counts(system)[:-1]) - sum(kept)
+
+        def await_repair() -> None:
+            """Asks seldom, because each query makes the leader count the chunks."""
+            while (missing := lost - copied()) > 0:
+                time.sleep(max(0.2, missing / (2 * TARGET_RATE)))
 
         system.admin("config", "set", "node_timeout", "5s")
         writing = seconds(parallel, write, range(WRITERS)) + seconds(system.drain)
         time.sleep(3)
         *kept, lost = replica_counts(system)
         os.kill(pids(system, "chunkd")[-1], signal.SIGKILL)
-        await_copies(1)
+        while (left := lost - copied()) >= lost:
+            time.sleep(0.2)
         began = time.monotonic()
-        left = lost + sum(kept) - sum(replica_counts(system)[:-1])
         if left <= 0:
             raise RuntimeError("the repair was too short to measure: raise --files")
-        used = processor_seconds(system, "metad chunkd", lambda: await_copies(lost))
+        used = processor_seconds(system, "metad chunkd", await_repair)
         rate = left / (time.monotonic() - began)
     print(f"  ({lost} replicas; {used / left * 1e6:.0f} µs of processor time each)")
-    yield Outcome("replicas per second", rate, ">=", 2580)
+    yield Outcome("replicas per second", rate, ">=", TARGET_RATE)
     yield Outcome("time, relative to writing", lost / rate / writing, "<=", 1)
 
 

@@ -43,10 +43,9 @@ public:
                 elapsed = std::max(elapsed, std::exchange(one.loop.longest_elapsed, 0));
             }
         });
-        print(
-            fmt::format("longest task, {}, ms ({:.1f} on the processor)", phase, in_ms(processor)),
-            in_ms(elapsed),
-            50);
+        print(fmt::format("longest task, {}, ms ({:.1f} elapsed)", phase, in_ms(elapsed)),
+              in_ms(processor),
+              50);
     }
 
     bool has_miss = false;

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "common/base/assert.h"
+#include "common/base/log.h"
 #include "common/wire/codec.h"
 #include "common/wire/holdings.h"
 
@@ -49,9 +50,20 @@ void Peer::call(Method method, const Bytes& body, Done done) {
             const auto reply = wire::decode<Reply>(rpc.body);
             if (reply && reply->errc == 0) {
                 done(*reply);
-            } else {
-                loop_.after(50 * kMillisecond, [=, this] { call<Reply>(method, body, done); });
+                return;
             }
+            const Errc errc = reply ? static_cast<Errc>(reply->errc) : rpc.status.code();
+            if (errc == Errc::superseded) return;  // an attach that a later one has replaced
+            if (++failures_ == 100)
+                LFS_LOG(
+                    error, "peer {}: {} {}", number_, errc_text(errc), reply ? reply->text : "");
+            // It has missed the greeting if it connected during an election.
+            if (reply && errc == Errc::not_leader && reply->leader != 0 &&
+                reply->leader - 1 != leader_) {
+                leader_ = reply->leader - 1;
+                greeted(true);
+            }
+            loop_.after(kBeat / 4, [=, this] { call<Reply>(method, body, done); });
         });
 }
 
@@ -171,10 +183,13 @@ void Session::start() {
         id_ = opened.session;
         attached_at = loop_.now();
         every_beat([this] {
+            if (std::exchange(is_renewing_, true)) return;
             wire::RenewT renew;
             renew.nodes_version = nodes_version_;
-            ask(std::move(renew),
-                [this](const auto& reply) { nodes_version_ = reply.nodes_version; });
+            ask(std::move(renew), [this](const auto& reply) {
+                is_renewing_ = false;
+                nodes_version_ = reply.nodes_version;
+            });
         });
     });
 }

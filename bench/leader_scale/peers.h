@@ -35,7 +35,7 @@ protected:
 
 private:
     std::array<std::shared_ptr<RpcPeer>, kMetads> links_;
-    size_t leader_ = 0, connected_ = 0;
+    size_t leader_ = 0, connected_ = 0, failures_ = 0;
     Timer beats_{loop_};
 };
 
@@ -76,6 +76,7 @@ private:
     void ask(Op op, const std::function<void(const wire::MetaReplyT&)>& done);
 
     uint64_t id_ = 0, attaches_ = 0, nodes_version_ = 0;
+    bool is_renewing_ = false;
 };
 
 }  // namespace lumeofs::leader_scale

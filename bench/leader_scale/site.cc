@@ -3,8 +3,9 @@
 
 #include <fmt/format.h>
 
+#include <condition_variable>
 #include <cstdio>
-#include <future>
+#include <mutex>
 
 #include "common/admin/router.h"
 #include "metad/service/metad_service.h"
@@ -32,16 +33,24 @@ void Site::start_metad(const std::string& dir) {
         config.peers.push_back({NodeId{i}, fmt::format("10.0.1.{}:9100", i)});
     const auto failed = [](const Status& why) { fail(why.to_string()); };
     const metad::MetadEnv env{
-        one.loop, one.fs, one.transport, number, "", false, failed, failed, &one.side};
+        one.loop, one.fs, one.transport, number, "", false, failed, failed, &one.loop};
     one.server = std::make_unique<metad::MetadServer>(env, config);
     if (const Status started = one.server->start(); !started.is_ok()) failed(started);
 }
 
 void Site::await(const std::string& what, const std::function<void(Task)>& begin) {
-    const auto ended = std::make_shared<std::promise<void>>();
-    const std::future<void> end = ended->get_future();
-    loop.run_and_wait([&] { begin([ended] { ended->set_value(); }); });
-    if (end.wait_for(std::chrono::minutes(2)) != std::future_status::ready)
+    std::mutex mutex;
+    std::condition_variable ended;
+    bool has_ended = false;
+    loop.run_and_wait([&] {
+        begin([&] {
+            const std::lock_guard lock(mutex);
+            has_ended = true;
+            ended.notify_one();
+        });
+    });
+    std::unique_lock lock(mutex);
+    if (!ended.wait_for(lock, std::chrono::minutes(2), [&] { return has_ended; }))
         fail("timed out waiting for " + what);
 }
 

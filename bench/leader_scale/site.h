@@ -10,8 +10,6 @@
 #include "bench/leader_scale/timed_loop.h"
 #include "common/admin/api.h"
 #include "common/env/posix_file_system.h"
-#include "common/env/real_loop.h"
-#include "common/env/side_threads.h"
 #include "common/rpc/inproc_transport.h"
 #include "metad/server.h"
 
@@ -20,12 +18,11 @@ namespace lumeofs::leader_scale {
 class Site {
 public:
     struct Metad {
-        Metad(Loop& shared, const std::shared_ptr<InprocNetwork>& network)
+        Metad(RealLoop& shared, const std::shared_ptr<InprocNetwork>& network)
             : loop(shared), transport(loop, network) {}
         TimedLoop loop;
         InprocTransport transport;
         PosixFileSystem fs;
-        SideThreads side{loop};
         std::unique_ptr<metad::MetadServer> server;
     };
 

@@ -6,13 +6,14 @@
 #include <algorithm>
 #include <ctime>
 
-#include "common/env/loop.h"
+#include "common/env/real_loop.h"
+#include "common/env/side_threads.h"
 
 namespace lumeofs::leader_scale {
 
-class TimedLoop final : public Loop {
+class TimedLoop final : public Loop, public SideWork {
 public:
-    explicit TimedLoop(Loop& loop) : loop_(loop) {}
+    explicit TimedLoop(RealLoop& loop) : loop_(loop) {}
 
     Nanos now() const override { return loop_.now(); }
     Nanos wall_now() const override { return loop_.wall_now(); }
@@ -22,6 +23,9 @@ public:
     }
     void cancel(TimerId timer) override { loop_.cancel(timer); }
     void at_end_of_batch(Task idle) override { loop_.at_end_of_batch(timed(std::move(idle))); }
+    std::unique_ptr<SideJob> start(Task work, Task done) override {
+        return side_.start(std::move(work), timed(std::move(done)));
+    }
 
     Nanos processor = 0, longest_processor = 0, longest_elapsed = 0;
 
@@ -42,7 +46,8 @@ private:
         };
     }
 
-    Loop& loop_;
+    RealLoop& loop_;
+    SideThreads side_{loop_};
 };
 
 }  // namespace lumeofs::leader_scale
