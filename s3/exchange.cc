@@ -9,6 +9,7 @@
 #include "s3/calls/routes.h"
 #include "s3/protocol/encoding.h"
 #include "s3/protocol/limits.h"
+#include "s3/store/key_path.h"
 
 namespace lumeofs::s3 {
 namespace {
@@ -132,9 +133,10 @@ private:
         if (route_->handler == complete_multipart_upload) expected = {};
         LFS_ASSIGN(Body body, Body::open(request_, signature.payload, signer, expected));
         LFS_TRY(check_body_size(*route_, body.size()));
-        LFS_ASSIGN(auto connection, gateway_.keys.connect(key));
+        const auto connection = gateway_.keys.connect(key);
+        LFS_TRY(store::explain_lost_root(connection.status()));
         call_.emplace(Call{request_,
-                           store::Store(std::move(connection)),
+                           store::Store(*connection),
                            gateway_.options.region,
                            key_name_,
                            std::move(body)});

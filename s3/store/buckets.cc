@@ -47,7 +47,7 @@ Result<std::vector<BucketInfo>> Store::list_buckets() const {
             buckets.push_back({entry.name, entry.attr.btime_ns});
         return Status();
     };
-    LFS_TRY(for_each_entry(connection_, {entries(connection_).root()}, add));
+    LFS_TRY(explain_lost_root(for_each_entry(connection_, {entries(connection_).root()}, add)));
     std::ranges::sort(buckets, {}, &BucketInfo::name);  // they came in the order of `name/`
     return buckets;
 }
@@ -62,7 +62,7 @@ Status Store::create_bucket(const std::string& bucket) const {
     Status made = check_new_bucket(bucket);
     if (made.is_ok())
         made = fs.change({.at = {fs.root(), bucket}, .mode = S_IFDIR | 0777}).status();
-    if (made.code() != Errc::exist && !fault_of(made)) return made;
+    if (made.code() != Errc::exist && !fault_of(made)) return explain_lost_root(made);
     // Some clients create their bucket before each upload, whatever its name.
     const Result<FoundEntry> found = bucket_directory(connection_, bucket);
     if (!found && fault_of(made)) return made;

@@ -8,6 +8,7 @@
 
 #include "common/base/acl.h"
 #include "common/wire/label.h"
+#include "s3/store/implicit_directory.h"
 #include "s3/store/names.h"
 
 namespace lumeofs::s3::store {
@@ -18,9 +19,23 @@ Status data_in_directory() {
 }
 static Status missing_key() { return failure(Fault::no_such_key, "The key does not exist."); }
 
+Status explain_lost_root(const Status& status) {
+    if (!is_gone(status.code())) return status;
+    return {Errc::acces,
+            "The directory or snapshot of this access key was deleted; create a new key"};
+}
+
+Result<std::vector<FoundEntry>> find_from_root(const Connection& fs,
+                                               const std::string& path,
+                                               bool wants_data) {
+    auto found = entries(fs).find(entries(fs).root(), path, wants_data);
+    LFS_TRY(explain_lost_root(found.status()));
+    return found;
+}
+
 Result<FoundEntry> bucket_directory(const Connection& fs, const std::string& bucket) {
     if (!is_bucket_name(bucket)) return missing_bucket();
-    LFS_ASSIGN(std::vector<FoundEntry> found, entries(fs).find(entries(fs).root(), bucket));
+    LFS_ASSIGN(std::vector<FoundEntry> found, find_from_root(fs, bucket));
     if (found.empty() || !S_ISDIR(found.front().attr.mode)) return missing_bucket();
     return std::move(found.front());
 }
@@ -64,7 +79,7 @@ std::string KeyPath::path(size_t depth) const {
 }
 
 Status KeyPath::locate(bool wants_data) {
-    LFS_ASSIGN(found_, entries(fs_).find(entries(fs_).root(), path(names_.size()), wants_data));
+    LFS_ASSIGN(found_, find_from_root(fs_, path(names_.size()), wants_data));
     return !found_.empty() && S_ISDIR(bucket().attr.mode) ? Status() : missing_bucket();
 }
 
@@ -140,10 +155,8 @@ Result<std::unique_ptr<OpenFile>> KeyPath::stage(const Condition& condition) {
 Result<InodeId> KeyPath::make_parents() {
     InodeId parent = deepest_parent().attr.ino;
     for (size_t i = found_.size(); i + 1 < names_.size(); ++i) {
-        Result<client::Attr> next =
-            entries(fs_).change({.at = {parent, names_[i]},
-                                 .mode = S_IFDIR | 0777,
-                                 .label = Label{Label::Kind::implicit}.encode()});
+        Result<client::Attr> next = entries(fs_).change(
+            {.at = {parent, names_[i]}, .mode = S_IFDIR | 0777, .label = implicit_label(fs_)});
         has_made_parent_ = has_made_parent_ || next.is_ok();
         if (next.code() == Errc::exist) {
             LFS_ASSIGN(const std::vector<FoundEntry> other, entries(fs_).find(parent, names_[i]));
@@ -207,7 +220,7 @@ Status KeyPath::try_remove(const Condition& condition) {
     change.action = EntryChange::Action::create;
     if (!change.expected) change.expected = InodeVersion{old->attr.ino};
     change.mode = S_IFDIR;
-    change.label = Label{Label::Kind::implicit}.encode();
+    change.label = implicit_label(fs_);
     LFS_TRY(entries(fs_).change(change));
     return Status(Errc::again);  // its last entry may have gone while it was still an object
 }
@@ -220,19 +233,18 @@ Status KeyPath::remove(const Condition& condition) {
 
 Status KeyPath::remove_empty_parents() const {
     for (size_t depth = names_.size() - 1; depth > 1; --depth) {
-        LFS_ASSIGN(const auto found, entries(fs_).find(entries(fs_).root(), path(depth)));
+        LFS_ASSIGN(const auto found, find_from_root(fs_, path(depth)));
         if (found.size() < depth) {
             depth = found.size() + 1;
             continue;
         }
         const client::Attr& directory = found.back().attr;
-        // A quota or policy must not vanish with the last object.
-        if (Label::decode_start(found.back().label).kind != Label::Kind::implicit ||
-            (directory.flags & InodeFlags::kRule) != 0)
-            return {};
+        if (Label::decode_start(found.back().label).kind != Label::Kind::implicit) return {};
         LFS_ASSIGN(const client::SortedPage page,
                    entries(fs_).read_sorted({.directory = directory.ino, .limit = 1}));
         if (!page.entries.empty()) return {};
+        LFS_ASSIGN(const bool may_go, is_as_created(fs_, found.back(), found[depth - 2].attr));
+        if (!may_go) return {};
         // A parallel DELETE may have changed the version, and then it gets here too.
         LFS_TRY(entries(fs_).change({EntryChange::Action::rmdir,
                                      {found[depth - 2].attr.ino, found.back().name},

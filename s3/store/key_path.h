@@ -16,6 +16,11 @@ namespace lumeofs::s3::store {
 
 Status missing_bucket();
 Status data_in_directory();
+// For the result of a call on the connection's root. Its loss is final, and no race to retry.
+Status explain_lost_root(const Status& status);
+Result<std::vector<FoundEntry>> find_from_root(const Connection& fs,
+                                               const std::string& path,
+                                               bool wants_data = false);
 Result<FoundEntry> bucket_directory(const Connection& fs, const std::string& bucket);
 // `label` is the entry's own, or only its start.
 ObjectInfo describe_entry(std::string key, const FoundEntry& entry, Label label);

@@ -19,7 +19,7 @@ struct Label {
     enum class Kind : uint8_t {
         none = 0,         // missing or malformed
         object = 1,       // numbers: the part sizes. A directory is the object `key/`.
-        implicit = 2,     // a directory that exists only for the objects below it
+        implicit = 2,     // see implicit_directory.h; numbers: its creator's uid and gid
         upload = 3,       // `name` is the key
         upload_data = 4,  // numbers: the size of a slot
         claimed_slot = 5,

@@ -105,7 +105,7 @@ Result<Upload> Upload::find(const Connection& fs, const UploadName& name) {
     if (!is_bucket_name(name.bucket)) return missing_bucket();
     std::string path = name.bucket;
     if (is_upload_id(name.id)) path += fmt::format("/{}{}", kUploadPrefix, name.id);
-    LFS_ASSIGN(const std::vector<FoundEntry> found, entries(fs).find(entries(fs).root(), path));
+    LFS_ASSIGN(const std::vector<FoundEntry> found, find_from_root(fs, path));
     if (found.empty() || !S_ISDIR(found[0].attr.mode)) return missing_bucket();
     if (found.size() < 2) return missing_upload();
     if (!found[1].is_readable) return Status(Errc::acces, "The upload belongs to another user.");
@@ -229,7 +229,7 @@ Result<uint64_t> Store::expire_uploads(int64_t before_ns) const {
         };
         return only_failure(for_each_entry(connection_, uploads_in(bucket.attr.ino), expire));
     };
-    LFS_TRY(for_each_entry(connection_, {entries(connection_).root()}, sweep));
+    LFS_TRY(explain_lost_root(for_each_entry(connection_, {entries(connection_).root()}, sweep)));
     return count;
 }
 
