@@ -41,6 +41,18 @@ size_t draw(const std::vector<size_t>& pool, Weight weight_of, Prng& prng) {
     return pool.back();
 }
 
+std::vector<size_t> neighbors_among(const std::vector<Candidate>& candidates,
+                                    std::vector<size_t> pool,
+                                    const std::vector<NodeId>& holders) {
+    std::vector<NodeId> eligible;
+    eligible.reserve(pool.size());
+    for (size_t i : pool) eligible.push_back(candidates[i].node);
+    const std::vector<NodeId> near = ring_neighbors(holders, eligible);
+    std::erase_if(pool,
+                  [&](size_t i) { return !std::ranges::binary_search(near, candidates[i].node); });
+    return pool;
+}
+
 size_t draw_next(const std::vector<Candidate>& candidates,
                  std::vector<size_t> pool,
                  const std::vector<size_t>& holders,
@@ -50,29 +62,34 @@ size_t draw_next(const std::vector<Candidate>& candidates,
     if (candidates.size() <= kUnrestrictedServersMax || std::ranges::any_of(pool, is_favored))
         return draw(pool, free_blocks, prng);
 
-    double free = 0, total = 1;
-    std::vector<NodeId> eligible;
-    for (size_t i : pool) {
-        free += static_cast<double>(candidates[i].free_bytes);
-        total += static_cast<double>(candidates[i].total_bytes);
-        eligible.push_back(candidates[i].node);
-    }
+    const auto free_share = [&](size_t i) {
+        return static_cast<double>(candidates[i].free_bytes) /
+               static_cast<double>(candidates[i].total_bytes + 1);
+    };
+    std::vector<double> shares(pool.size());
+    std::ranges::transform(pool, shares.begin(), free_share);
+    const auto median = shares.begin() + std::ssize(shares) / 2;
+    std::nth_element(shares.begin(), median, shares.end());
+    const auto lead = [&](size_t i) { return free_share(i) / *median - 1; };
+
     std::vector<NodeId> staying;  // a chunk that changes its class starts a new set
     for (size_t i : holders) {
         if (!candidates[i].lacks_class || candidates[pool[0]].lacks_class)
             staying.push_back(candidates[i].node);
     }
     if (!staying.empty()) {
-        const std::vector<NodeId> near = ring_neighbors(staying, eligible);
-        std::erase_if(
-            pool, [&](size_t i) { return !std::ranges::binary_search(near, candidates[i].node); });
+        const auto is_overloaded = [&](size_t i) { return lead(i) < -0.1; };
+        std::vector<size_t> near = neighbors_among(candidates, pool, staying);
+        if (std::ranges::all_of(near, is_overloaded)) {  // skipping them adds a few sets
+            std::erase_if(pool, is_overloaded);
+            near = neighbors_among(candidates, pool, staying);
+        }
+        pool = std::move(near);
     }
     // Some servers are in more sets than their size warrants. The correction is steep so that they
     // still fill evenly, and capped so that a new server is not flooded.
     const auto corrected = [&](size_t i) {
-        const double usual = static_cast<double>(candidates[i].total_bytes + 1) * free / total;
-        const double lead = static_cast<double>(candidates[i].free_bytes) / usual - 1;
-        const double factor = std::clamp(1 + 25 * lead, 0.125, 1.25);
+        const double factor = std::clamp(1 + 25 * lead(i), 0.03, 2.0);
         return static_cast<uint64_t>(static_cast<double>(free_blocks(i)) * factor);
     };
     return draw(pool, corrected, prng);

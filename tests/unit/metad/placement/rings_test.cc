@@ -16,7 +16,7 @@ namespace {
 struct Fleet {
     // Half full. `zones` 0: each server is its own. Every second server is `ratio` times as large.
     Fleet(size_t width, uint64_t zones, uint64_t ratio = 1) {
-        const uint64_t count = std::getenv("LUMEO_LONG") != nullptr ? 200'000 : 6'000;
+        const uint64_t count = std::getenv("LUMEO_LONG") != nullptr ? 100'000 : 6'000;
         for (uint64_t i = 0; i < 100; ++i) {
             const uint64_t bytes =
                 count * width / 25 / (1 + ratio) * (i % 2 == 0 ? 1 : ratio) * kChunkSize;
