@@ -56,8 +56,8 @@ std::string field_of(const Visit& visit, const char* name) {
 
 std::optional<Reply> Front::operator()(Visit& visit) const {
     const std::string authority = take_authority(&visit.uri);
-    const Header header = [&visit, authority](const char* name) -> std::string {
-        if (!authority.empty() && std::string_view(name) == "Host") return authority;
+    const Header header = [&visit, host = authority](const char* name) -> std::string {
+        if (!host.empty() && std::string_view(name) == "Host") return {host};
         if (visit.method != "GET" && std::string_view(name) == "Range") return "";
         return field_of(visit, name);
     };
