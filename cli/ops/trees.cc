@@ -38,7 +38,7 @@ std::string policy_text(const Json& answer) {
         text += "  in the whole volume, " + task_text(answer["moves"]) + "\n";
     for (const Json& some : answer["waiting"].items()) {
         text += "  in the whole cluster " + count_text(some["chunks"].number(), "chunk") +
-                " to be erasure-coded, waiting for " + printable(some["for"].text()) + "\n";
+                " waiting for " + printable(some["for"].text()) + "\n";
     }
     return text;
 }

@@ -52,6 +52,15 @@ std::string why_no_disk_is_spare(const Facts& facts, NodeId server) {
     return "";
 }
 
+// The next command may name the new class, which the leader learns from a heartbeat.
+void after_heartbeat(Leader& leader, NodeId id, Nanos since, const Task& done) {
+    const LiveNode* node = leader.nodes.find(id);
+    if (!node || node->last_beat > since || leader.loop.now() - since > 2 * kBeat) return done();
+    leader.call(id);
+    const auto again = [=, &leader] { after_heartbeat(leader, id, since, done); };
+    leader.loop.after(20 * kMillisecond, leader.guarded(again));
+}
+
 }  // namespace
 
 void ask_about_disks(Office& at, const ApiRequest& request, const ApiDone& done) {
@@ -61,7 +70,9 @@ void ask_about_disks(Office& at, const ApiRequest& request, const ApiDone& done)
     if (!row) return done(api_error(404, "not_found", name + " was removed"));
     ApiRequest passed = request;
     passed.path = request.path.substr(request.path.rfind("/disks"));
-    const auto answered = [name, is_order = request.is_order(), done](const ApiAnswer& answer) {
+    const auto answered = [=, &at, is_order = request.is_order()](const ApiAnswer& answer) {
+        if (is_order && answer.is_ok())
+            return after_heartbeat(at.leader, id, at.leader.loop.now(), [=] { done(answer); });
         if (answer.error_code() != "unreachable") return done(answer);
         const char* doubt = is_order ? ". It may still carry out the command" : "";
         done(api_error(

@@ -16,13 +16,16 @@ static StorageClass faster_class(StorageClass a, StorageClass b) {
 Policy stronger_policy(const Policy& a, const Policy& b) {
     Policy both{.replicas = std::max(a.replicas, b.replicas),
                 .hot_class = faster_class(a.hot_class, b.hot_class)};
-    const uint32_t cold_copies = std::max({a.cold_replicas, b.cold_replicas, a.m + 1, b.m + 1});
+    uint32_t cold_copies = std::max({a.cold_replicas, b.cold_replicas, a.m + 1, b.m + 1});
+    const StorageClass final_class = faster_class(a.final_class(), b.final_class());
     if (!a.has_cold_stage() || !b.has_cold_stage()) {
         both.replicas = std::max(both.replicas, cold_copies);
-        return both;
+        if (final_class == both.hot_class) return both;
+        cold_copies = both.replicas;  // only the class changes
     }
+    both.has_two_stages = a.has_two_stages || b.has_two_stages;
     both.cold = std::max(a.cold, b.cold);
-    both.cold_class = faster_class(a.cold_class, b.cold_class);
+    both.cold_class = final_class;
     if (a.is_coded() && b.is_coded()) {
         const Policy& safer = (a.m != b.m ? a.m > b.m : a.k < b.k) ? a : b;
         both.k = safer.k;

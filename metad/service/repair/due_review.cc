@@ -46,7 +46,10 @@ void DueReview::count() {
         queued_[static_cast<size_t>(key.first)] += chunks;
         if (key.first == Due::class_space) moves.waiting[key.second] = chunks;
     }
-    moves.due = queued(Due::moving) + queued(Due::evicting);
+    const uint64_t due = queued(Due::moving) + queued(Due::evicting);
+    if (moves.moved != 0 && due + queued(Due::changed) == 0 && !leader_.state.has_tree_walks())
+        moves.moved = 0;  // the next job counts from the start
+    moves.due = due;
 }
 
 void DueReview::follow_disks() {

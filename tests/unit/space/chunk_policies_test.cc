@@ -87,6 +87,8 @@ TEST_CASE("policies: a shared chunk gets the faster class and the later cold sta
         return stronger_policy(one, other).text();
     };
     CHECK(both("replica:3@hdd", "replica:2@ssd") == "replica:3@ssd");
+    CHECK(both("replica:3@hdd", "replica:3@ssd,cold=1d,replica:2@hdd") ==
+          "replica:3@ssd,cold=1d,replica:3@hdd");
     CHECK(both("replica:2@ssd,cold=1d,ec:4+2@hdd", "replica:2@ssd,cold=7d,replica:2@hdd") ==
           "replica:2@ssd,cold=7d,replica:3@hdd");
 }
@@ -150,6 +152,16 @@ TEST_CASE("due queue: a file that is renamed during a walk does not escape it") 
     REQUIRE(fs.sm->due_counts().empty());
     SUBCASE("into another directory") { fs.rename(dir, "last", visited, "last"); }
     SUBCASE("over an earlier name") { fs.rename(dir, "last", dir, "0"); }
+    CHECK(fs.drain() == 1);
+}
+
+TEST_CASE("due queue: a file that was in the trash during a walk is queued when it is restored") {
+    Queue fs(3);
+    fs.set(kRoot, kTrashName, "1d");
+    fs.unlink(kRoot, "original");
+    fs.set(kRoot, kPolicyName, "replica:4");
+    fs.drain();
+    CHECK_ERRC(fs.restore(fs.trash().at(0)), ok);
     CHECK(fs.drain() == 1);
 }
 

@@ -142,11 +142,14 @@ TEST_CASE("classes: moves keep to the repair budget") {
     c.await("sss");
     CHECK(c.now() - start > 8 * kSecond);
     c.check_settled();
-    CHECK(c.leader_memory().class_moves.moved == 10);
+    CHECK(c.leader_memory().class_moves.moved_bytes == 30u << 20);
+    c.run_for(kSecond);
+    CHECK(c.leader_memory().class_moves.moved == 0);
 }
 
 TEST_CASE("classes: idle data goes to the cold stage, and returns when it is written") {
     Tiers c(4, 4);
+    c.leader_memory().settings.coded_min_bytes = 1 << 20;
     std::string cold = "replica:2", large_disks = "hh", small_disks = "hh";
     SUBCASE("as replicas") {}
     SUBCASE("as shards") { cold = "ec:2+2", large_disks = "hhhh", small_disks = "hhh"; }
