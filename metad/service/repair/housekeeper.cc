@@ -25,7 +25,7 @@ bool holds(const std::vector<NodeId>& nodes, NodeId node) {
 
 Pace::Copy repair_copy(const ChunkRow& row, NodeId target) {
     // Relatives that are copied at the same time each send their shared blocks.
-    const uint64_t length = row.family ? kChunkSize : row.length;
+    const uint64_t length = row.family || row.kept != 0 ? kChunkSize : row.length;
     return {.from = row.members[0], .to = target, .bytes = row.length, .length = length};
 }
 
