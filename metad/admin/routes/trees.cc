@@ -60,7 +60,12 @@ Json policy_json(Office& at, InodeId ino, const std::string& path) {
     const Policy policy = at.leader.state.policy_of(ino);
     std::vector<Json> waiting;
     for (const auto& [what, chunks] : at.parts.planner.waiting()) {
-        if (policy.is_coded()) waiting.push_back({{"chunks", chunks}, {"for", what}});
+        if (policy.is_coded() || (policy.has_cold_stage() && what == Planner::kCold))
+            waiting.push_back({{"chunks", chunks}, {"for", what}});
+    }
+    for (const auto& [wanted, chunks] : at.leader.class_moves.waiting) {
+        if (wanted != policy.hot_class && wanted != policy.cold_class) continue;
+        waiting.push_back({{"chunks", chunks}, {"for", "space in the class " + wanted.text()}});
     }
     Facts facts;
     gather_classes(at.parts, &facts);
