@@ -17,7 +17,6 @@
 #include "metad/service/leader/preload.h"
 #include "metad/service/registration.h"
 #include "metad/service/repair/errands.h"
-#include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {

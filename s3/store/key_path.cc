@@ -213,7 +213,7 @@ Status KeyPath::try_remove(const Condition& condition) {
         {deepest_parent().attr.ino, names_.back()}};
     if (condition.if_match || condition.if_none_match)
         change.expected = InodeVersion::of(old->attr);
-    const Status removed = entries(fs_).change(change).status();
+    Status removed = entries(fs_).change(change).status();
     if (removed.code() == Errc::isdir || removed.code() == Errc::notdir) return Status(Errc::again);
     if (removed.code() != Errc::notempty) return removed;
     if (!object()) return {};
