@@ -34,18 +34,16 @@ void ClassMover::place(ChunkId chunk, StorageClass wanted, const Placed& done) {
 }
 
 bool ClassMover::displaces(Disk& disk, const Access& access, const Task& retry) {
-    const auto differs = [&disk](const auto& other) {
-        return other->storage_class() != disk.storage_class();
-    };
-    if (paused || access.use != Access::Use::write || std::ranges::none_of(disks_, differs))
-        return false;
+    if (paused || access.use != Access::Use::write || disks_.size() < 2) return false;
     // The margin is for writes that are prepared and still wait for their primary.
     const uint64_t needed = std::min(access.length, kChunkSize) + kMaxIoBytes;
     if (disk.space().info().free_bytes >= needed || disk.units_needed(access) == 0) return false;
     std::erase_if(failed_at_, [now = loop_.now()](const auto& one) {
         return now - one.second >= kDisplaceAgainAfter;
     });
-    const auto has_room = [&](const auto& other) { return differs(other) && can_take(*other, 0); };
+    const auto has_room = [&](const auto& other) {
+        return other.get() != &disk && can_take(*other, 0);
+    };
     if (failed_at_.contains(access.chunk) || std::ranges::none_of(disks_, has_room)) return false;
     // A drain may be moving the chunk, and other displacements may free enough.
     const auto is_displacement = [](const auto& one) { return !one.second.wanted; };

@@ -2,7 +2,7 @@
 // ClassMover: moves single chunks between the storage classes of one store, with a ChunkMove.
 //
 // The leader orders a chunk to its class. The store itself displaces a chunk that must grow on a
-// full disk while another class has room, and the write waits for that.
+// full disk while another disk has room, and the write waits for that.
 // Relatives move one after another, so that each shares blocks with those that have arrived.
 // No state is kept on disk: the leader repeats its orders. single-thread: the chunkd loop.
 #pragma once

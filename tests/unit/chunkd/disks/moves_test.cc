@@ -437,6 +437,8 @@ TEST_CASE("classes: a chunk that outgrows full flash continues on the hard disk"
     MixedDisks f;
     f.add_flash();
     REQUIRE(f.create_on(kA, kSsd) == kSsd);
+    SUBCASE("of another class") {}
+    SUBCASE("of the same class") { f.mover->set_class(1, kHdd); }
     f.disk.model("/two").capacity = 1;
     f.loop.run_for(2 * kSecond);
     const Bytes piece = pattern(kMebibyte, 1);
