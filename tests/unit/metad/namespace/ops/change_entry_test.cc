@@ -2,6 +2,7 @@
 // Conditional changes, labels and sorted reads (N19).
 #include <set>
 
+#include "common/base/inode_flags.h"
 #include "common/base/prng.h"
 #include "tests/unit/metad/namespace/trees.h"
 
