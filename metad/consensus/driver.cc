@@ -13,6 +13,9 @@
 namespace lumeofs::consensus {
 namespace {
 
+constexpr Nanos kApplySlice = 20 * kMillisecond;
+constexpr int kTurnsPerSlice = 8;
+
 Status bad_options(std::string_view why) { return Status(Errc::config, why); }
 
 Status check_options(const DriverOptions& options) {
@@ -233,6 +236,10 @@ void RaftDriver::work() {
     if (!options_.neighbours) ask_core();
     // Each turn obeys what the turn before has brought about: a commit from a sync, an apply that
     // frees the next commit. It ends, because proposals and messages wait for the next batch.
+    // A long backlog, as after a restart, is applied in slices, so that heartbeats continue.
+    const Nanos slice_end = env_.loop.now() + kApplySlice;
+    int turns = 0;
+    const auto has_time = [&] { return ++turns < kTurnsPerSlice && env_.loop.now() < slice_end; };
     do {
         flush_links();  // the others write while we do
         persist();
@@ -244,7 +251,7 @@ void RaftDriver::work() {
         }
         if (!running_) return;
         reads_.applied(raft_.state().applied());
-    } while (raft_.has_orders());
+    } while (raft_.must_install() || (raft_.has_orders() && has_time()));
     if (leadership_) leadership_->snapshots.start();
     publish_leadership();
     changes_.care_for_learners();

@@ -12,6 +12,23 @@
 #include "metad/consensus/compare_entry.h"
 
 namespace lumeofs::consensus {
+namespace {
+
+// A comparison is of the state as it is at its index: what follows waits for the next turn.
+std::deque<raft::Entry>::iterator end_of_next_batch(std::deque<raft::Entry>& commits) {
+    constexpr ptrdiff_t kEntriesMax = 128;
+    constexpr size_t kBytesMax = 128 << 10;
+    auto end = commits.begin();
+    for (size_t bytes = 0;
+         end != commits.end() && end - commits.begin() < kEntriesMax && bytes < kBytesMax;) {
+        const raft::Entry& entry = *end++;
+        if (entry.kind == raft::EntryKind::compare) break;
+        bytes += entry.payload ? entry.payload->size() : 0;
+    }
+    return end;
+}
+
+}  // namespace
 
 DurableRaft::DurableRaft(
     Storage& storage, ReplicatedState& state, const raft::Options& core, Prng prng, Events events)
@@ -184,11 +201,7 @@ Status DurableRaft::write_all(const std::vector<Write>& writes) {
 
 void DurableRaft::apply() {
     if (commits_.empty() || (loading_.is_active() && !install_)) return;
-    // A comparison is of the state as it is at its index: what follows waits for the next turn.
-    auto end = std::find_if(commits_.begin(), commits_.end(), [](const raft::Entry& entry) {
-        return entry.kind == raft::EntryKind::compare;
-    });
-    if (end != commits_.end()) ++end;
+    auto end = end_of_next_batch(commits_);
     std::vector<View> commands;
     commands.reserve(static_cast<size_t>(end - commits_.begin()));
     for (auto entry = commits_.begin(); entry != end; ++entry) {

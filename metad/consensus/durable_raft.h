@@ -62,6 +62,7 @@ public:
     bool has_orders() const {  // besides writes
         return (!commits_.empty() && !loading_.is_active()) || install_;
     }
+    bool must_install() const { return install_.has_value(); }
     bool is_syncing() const { return syncing_ != nullptr; }
     LogIndex stable() const { return stable_.value_or(storage_.log->last()); }
     // The first half of persist(), without a sync.

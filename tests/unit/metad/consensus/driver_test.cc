@@ -165,6 +165,27 @@ int propose_together(FakeCluster& cluster, uint64_t leader, int count) {
     return *answered;
 }
 
+TEST_CASE("driver: other tasks run while a restarted metad applies its log") {
+    FakeCluster cluster(3);
+    cluster.start_all();
+    const uint64_t leader = cluster.wait_for_leader(), follower = other_than(leader);
+    for (int round = 0; round < 30; ++round) REQUIRE(propose_together(cluster, leader, 100) == 100);
+    cluster.loop.run_for(kSecond);
+    cluster.stop(follower);
+    REQUIRE(cluster.start(follower).is_ok());
+    auto& state = *cluster.node(follower).state;
+    REQUIRE(state.log.empty());
+    size_t most_in_one_task = 0;
+    state.on_apply = [&] {
+        cluster.loop.post([&, before = state.log.size()] {
+            most_in_one_task = std::max(most_in_one_task, state.log.size() - before);
+        });
+    };
+    cluster.loop.run_for(5 * kSecond);
+    CHECK(state.log.size() == 3000);
+    CHECK(most_in_one_task <= 1024);
+}
+
 // The follower that is asked first: the one that syncs before any time has passed.
 uint64_t asked_first(FakeCluster& cluster, uint64_t leader) {
     const uint64_t one = other_than(leader);

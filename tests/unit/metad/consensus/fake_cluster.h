@@ -30,6 +30,7 @@ public:
     Result<std::vector<Bytes>> apply(LogIndex first, const std::vector<View>& commands) override {
         LFS_ASSERT(first.value == applied_.value + 1);
         ++batches;
+        if (on_apply) on_apply();
         std::vector<Bytes> replies;
         for (const View& command : commands) {
             applied_.value += 1;
@@ -93,6 +94,7 @@ public:
     int checkpoints = 0;
     int installs = 0;
     int batches = 0;
+    Task on_apply;
 
 private:
     struct Pinned : PinnedSnapshot {
