@@ -14,6 +14,8 @@ constexpr uint32_t kFreePasses = 2;  // before changes are held back
 constexpr Nanos kHoldTime = 500 * kMillisecond;
 constexpr Nanos kReleaseTime = 50 * kMillisecond;
 constexpr uint32_t kHoldsMax = 60;
+constexpr Nanos kPausePerReadTime = 29;
+constexpr Nanos kPiecePauseMax = 100 * kMillisecond;  // guarantees progress on a slow disk
 constexpr ptrdiff_t kSharedPartsMax = 8;  // per piece: each waits for a turn on the target
 
 Result<Chunk*> with_tables(Disk& disk, ChunkId id) {
@@ -55,6 +57,13 @@ ChunkMove::ChunkMove(Parts parts, ChunkId chunk, bool accepts_damage, Done done)
       done_(std::move(done)),
       hold_timer_(parts_.loop) {
     parts_.loop.post(retry());
+}
+
+// A disk that is 80% full needs the space more than its users need the time.
+bool ChunkMove::can_wait_for_users(Disk& source) {
+    if (!source.queue().has_users()) return false;
+    const DiskSpaceInfo space = source.space().info();
+    return space.free_bytes > space.used_bytes / 4;
 }
 
 Task ChunkMove::retry() {
@@ -190,6 +199,7 @@ Status ChunkMove::read_piece(const Chunk& source, Span span) {
     Disk& from = *parts_.from;
     const uint64_t offset = uint64_t{span.first} * kBlock;
     const uint64_t length = uint64_t{span.end - span.first} * kBlock;
+    if (read_began_ == 0) read_began_ = parts_.loop.now();
     if (!from.prepare({id_, offset, length, Access::Use::read, priority()}, retry()))
         return ok_status();
     std::vector<uint32_t> bad;
@@ -204,6 +214,7 @@ Status ChunkMove::read_piece(const Chunk& source, Span span) {
     }
     LFS_ASSIGN(piece_, std::move(blocks));
     piece_->deduplicate = !piece_->lost;
+    read_time_ = parts_.loop.now() - std::exchange(read_began_, 0);
     // In a task of its own, which does not keep the turn of the source.
     parts_.loop.post(retry());
     return ok_status();
@@ -238,8 +249,15 @@ Status ChunkMove::write_piece() {
         cursor_ = end;
     }
     piece_.reset();
-    parts_.loop.post(retry());
+    schedule_next_piece();
     return ok_status();
+}
+
+void ChunkMove::schedule_next_piece() {
+    const Nanos pause = std::min(kPausePerReadTime * std::exchange(read_time_, 0), kPiecePauseMax);
+    if (!yields_ || is_urgent_ || pass_ > 0 || !can_wait_for_users(*parts_.from))
+        return parts_.loop.post(retry());
+    parts_.loop.after(pause, retry());
 }
 
 // The committed states of undecided blocks go along in memory, as they do past a checkpoint.

@@ -53,6 +53,9 @@ public:
     }
 
     void hurry() { is_urgent_ = true; }  // a write waits for it
+    // The first pass then pauses between pieces while can_wait_for_users() holds for the source.
+    void yield_to_users() { yields_ = true; }
+    static bool can_wait_for_users(Disk& source);
 
 private:
     struct Span {
@@ -71,6 +74,7 @@ private:
     bool plan_sharing(const Chunk& source, const Span& span);
     Status read_piece(const Chunk& source, Span span);
     Status write_piece();
+    void schedule_next_piece();
     bool load_undo(Chunk& source);
     Status hand_over(Chunk& source);
     void handed_over(const Status& status);
@@ -82,7 +86,8 @@ private:
     const bool accepts_damage_;
     const Done done_;
     const bool owns_chunk_ = parts_.gate.begin_move(id_);
-    bool created_ = false, is_urgent_ = false;
+    bool created_ = false, is_urgent_ = false, yields_ = false;
+    Nanos read_began_ = 0, read_time_ = 0;  // of the last piece
     uint32_t pass_ = 0, holds_ = 0;
     uint32_t cursor_ = 0;          // the next block to compare
     uint32_t unshared_until_ = 0;  // the target has refused to share blocks below this one
