@@ -10,9 +10,11 @@
 namespace lumeofs::metad {
 namespace {
 
-constexpr uint32_t kInodesPerPage = 1'000;
-constexpr Nanos kFastScanPause = 5 * kMillisecond;    // 5 s for a million inodes
-constexpr Nanos kSlowScanPause = 200 * kMillisecond;  // 200 s
+constexpr uint32_t kInodesPerPage = 200;  // they are read again after each miss of the page cache
+constexpr uint64_t kNewestInodePages = 500;
+constexpr Nanos kFastScanPause = kMillisecond;       // 5 s for a million inodes
+constexpr Nanos kSlowScanPause = 40 * kMillisecond;  // 200 s
+constexpr Nanos kScanPausePerWork = 100;
 constexpr size_t kIncompleteKept = 10'000;
 constexpr size_t kIncompleteCheckedPerBeat = 500;
 constexpr size_t kIncompleteNamed = 100;
@@ -29,35 +31,49 @@ void IncompleteFiles::tick() {
     const bool was_full = found_.size() == kIncompleteKept;
     drop_resolved();
     if (was_full && found_.size() < kIncompleteKept) scanned_losses_.reset();
+    const uint64_t fence = leader_.state.last_fence();
+    if (std::exchange(seen_fence_, fence).value_or(fence) != fence) begin(newest_);
     // A fast pass is never restarted, so that it reaches the oldest inodes.
     if (pass_ == Pass::fast) return;
-    const std::pair losses(leader_.state.last_fence(), leader_.leases.expects_strangers());
+    const std::pair losses(fence, leader_.leases.expects_strangers());
     const std::pair activity(leader_.state.last_now_ns(), leader_.leases.count());
     const bool is_urgent = losses != scanned_losses_;
     if (!is_urgent && (pass_ == Pass::slow || activity == scanned_activity_)) return;
     scanned_losses_ = losses;
     scanned_activity_ = activity;
     pass_ = is_urgent ? Pass::fast : Pass::slow;
-    this_pass_.restart();
-    next_page_.start(kFastScanPause, [this] { scan_page(InodeId{INT64_MAX}); });
+    begin(all_);
 }
 
-void IncompleteFiles::scan_page(InodeId below) {
+void IncompleteFiles::begin(Scan& scan) {
+    scan.running.restart();
+    scan.pages = 0;
+    scan.next_page.start(kFastScanPause, [this, &scan] { scan_page(scan, InodeId{INT64_MAX}); });
+}
+
+void IncompleteFiles::scan_page(Scan& scan, InodeId below) {
     std::vector<InodeId> flagged;
     const auto read = [&] {
         flagged = leader_.state.flagged_inodes(InodeFlags::kDataPending, &below, kInodesPerPage);
     };
-    if (!leader_.state.try_read(read, this_pass_.guard([this, below] { scan_page(below); })))
-        return;
+    const Task retry = scan.running.guard([this, &scan, below] { scan_page(scan, below); });
+    const Nanos began = leader_.loop.now();
+    const bool is_read = leader_.state.try_read(read, retry);
+    scan.work += leader_.loop.now() - began;
+    if (!is_read) return;
     for (const InodeId ino : flagged) {
         if (found_.size() < kIncompleteKept && is_incomplete(ino)) found_.insert(ino);
     }
-    if (!below) {
-        pass_ = Pass::none;
+    const Nanos work = std::exchange(scan.work, 0);
+    Nanos pause = kFastScanPause;
+    if (&scan == &all_) {
+        if (!below) pass_ = Pass::none;
+        if (pass_ == Pass::slow) pause = kSlowScanPause;
+        pause = std::clamp(kScanPausePerWork * work, pause, kSecond);
+    } else if (++scan.pages == kNewestInodePages) {
         return;
     }
-    next_page_.start(pass_ == Pass::fast ? kFastScanPause : kSlowScanPause,
-                     [this, below] { scan_page(below); });
+    if (below) scan.next_page.start(pause, [this, &scan, below] { scan_page(scan, below); });
 }
 
 void IncompleteFiles::drop_resolved() {

@@ -4,6 +4,8 @@
 // No index leads to them, so it scans the inodes in pages, the newest first. A fast pass follows an
 // election or a fence. A client whose write-back fails returns its lease without either, so slow
 // passes repeat while the metadata or the leases change. An idle volume is not scanned.
+// A pass takes at most 1% of the loop's time. Most incomplete files are new, so after a fence the
+// newest inodes are also scanned at once, without that limit.
 // Files that only a snapshot or the trash has are ignored.
 // single-thread: the metad loop.
 #pragma once
@@ -21,9 +23,7 @@ namespace lumeofs::metad {
 class IncompleteFiles final : public Job {
 public:
     explicit IncompleteFiles(const JobContext& context)
-        : leader_(context.parts.leader),
-          sessions_(context.parts.sessions),
-          next_page_(leader_.loop) {}
+        : leader_(context.parts.leader), sessions_(context.parts.sessions) {}
 
     void tick() override;
     WriterFacts::Files facts() const;
@@ -31,14 +31,22 @@ public:
 
 private:
     enum class Pass : uint8_t { none, slow, fast };
-    void scan_page(InodeId below);
+    struct Scan {
+        explicit Scan(Loop& loop) : next_page(loop) {}
+        Timer next_page;
+        Lifetime running;
+        uint64_t pages = 0;
+        Nanos work = 0;  // on the current page
+    };
+    void begin(Scan& scan);
+    void scan_page(Scan& scan, InodeId below);
     void drop_resolved();
     bool has_writer(InodeId ino) const;
 
     Leader& leader_;
     const SessionService& sessions_;
-    Timer next_page_;
-    Lifetime this_pass_;
+    Scan all_{leader_.loop}, newest_{leader_.loop};
+    std::optional<uint64_t> seen_fence_;
     Pass pass_ = Pass::none;
     // When the last pass began: the last fence and whether unknown sessions could still attach,
     std::optional<std::pair<uint64_t, bool>> scanned_losses_;
