@@ -7,6 +7,7 @@ import signal
 import time
 
 from ..rig.lumeofs import LumeoFS
+from ..rig.sandbox import wait_until
 from .support import Outcome, Outcomes, Site, make_tree, parallel, pids, processor_seconds, seconds
 
 WRITERS = 8
@@ -36,7 +37,8 @@ def repair_small_chunks(site: Site) -> Outcomes:
 
         system.admin("config", "set", "node_timeout", "5s")
         writing = seconds(parallel, write, range(WRITERS)) + seconds(system.drain)
-        time.sleep(3)
+        wait_until(lambda: sum(replica_counts(system)) >= 3 * WRITERS * (files // WRITERS),
+                   "the replicas")
         *kept, lost = replica_counts(system)
         os.kill(pids(system, "chunkd")[-1], signal.SIGKILL)
         while (left := lost - copied()) >= lost:

@@ -127,6 +127,8 @@ Result<Contents> write_rows(const std::string& dir, const std::vector<InodeId>& 
     }
     for (uint64_t i = 0; i < kChunkds; ++i) writer.index_node(kFirstChunkd + i, contents.held[i]);
     writer.commit();
+    // The last transaction leaves a WAL far larger than a metad's, which each would replay.
+    db->exec("PRAGMA wal_checkpoint(TRUNCATE)");
     LFS_TRY(db->error());
     return contents;
 }
