@@ -27,21 +27,13 @@ Result<wire::SavedMountT> state_of_predecessor(GuardLink& guard) {
     return wire::decode_saved_mount(memory.bytes());
 }
 
-Result<wire::SavedMountT> state_after_crash(OwnedFd ledger) {
-    LFS_ASSIGN(const SharedMemory memory, SharedMemory::map(std::move(ledger)));
-    LFS_ASSIGN(wire::SavedClientT client, client::CrashLedger::read(ledger_records(memory)));
-    wire::SavedMountT state;
-    state.client = std::make_unique<wire::SavedClientT>(std::move(client));
-    return state;
-}
-
 }  // namespace
 
 Status take_over(RealLoop& loop, Session& session, GuardLink& guard, GuardPacket& start) {
     const bool has_crashed = start.message.kind == GuardLink::Kind::start_after_crash;
     LFS_TRY(session.connect(start));
     LFS_ASSIGN(wire::SavedMountT state,
-               has_crashed ? state_after_crash(std::move(start.fds[kStateSlot]))
+               has_crashed ? session.recover(std::move(start.fds[kStateSlot]))
                            : state_of_predecessor(guard));
     if (has_crashed) {
         const bool has_lost = state.client->losses->last_errc != 0;
@@ -50,7 +42,6 @@ Status take_over(RealLoop& loop, Session& session, GuardLink& guard, GuardPacket
                 start.message.mount_point,
                 start.message.text,
                 has_lost ? "; changes that were not synced may be lost" : "");
-        LFS_TRY(session.request_resend());
     }
     client::StateTransfer transfer(session.vfs());
     loop.run_and_wait([&] {

@@ -10,7 +10,7 @@
 namespace lumeofs::fusefs {
 
 // `start` is the guard's first packet. On success the session is connected and has the old state,
-// but has not touched the kernel's requests. On failure the process must exit without clean-up.
+// but has served no request of the kernel. On failure the process must exit without clean-up.
 Status take_over(RealLoop& loop, Session& session, GuardLink& guard, GuardPacket& start);
 
 }  // namespace lumeofs::fusefs

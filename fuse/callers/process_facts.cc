@@ -16,6 +16,7 @@ ProcessFacts process_facts(pid_t thread) {
         words >> key;
         for (uint32_t number = 0; words >> number;) {
             if (key == "Tgid:") facts.pid = static_cast<pid_t>(number);
+            if (key == "PPid:") facts.parent = static_cast<pid_t>(number);
             if (key == "Uid:") facts.uid = number;  // the last of four
             if (key == "Gid:") facts.gid = number;
             if (key == "Groups:") facts.groups.push_back(number);

@@ -15,6 +15,7 @@ struct ProcessFacts {
     std::string command = {};
     uint32_t uid = UINT32_MAX, gid = UINT32_MAX;  // for file access
     std::vector<uint32_t> groups = {};
+    pid_t parent = 0;
 };
 
 // `thread` comes from caller_id().

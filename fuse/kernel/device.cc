@@ -126,9 +126,10 @@ RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags) 
                          name.starts_with(kUpgradeByOwner);
     // A page is the file's content, not a call: the kernel may write it back any number of times.
     const auto* write = arguments_of<fuse_write_in>(request, size);
-    const bool is_page =
+    facts.is_page =
         request.opcode == FUSE_WRITE && write && (write->write_flags & FUSE_WRITE_CACHE) != 0;
-    facts.may_have_run = changes && !is_page && (request.unique & kIsResent) != 0;
+    facts.runs_once = changes && !facts.is_page;
+    facts.may_have_run = facts.runs_once && (request.unique & kIsResent) != 0;
     facts.depends_on_user = (changes && request.opcode != FUSE_WRITE) ||
                             request.opcode == FUSE_LISTXATTR || name.starts_with("system.lumeofs.");
     if (flags.tells_fsetid()) facts.has_fsetid = fsetid_of(request, size);
@@ -201,6 +202,19 @@ void InitFlags::agreed(View reply) {
 bool resend_requests(int fd) {
     const fuse_out_header header = {sizeof header, kNotifyResend, 0};
     return write(fd, &header, sizeof header) >= 0;
+}
+
+// This replies to the request's INTERRUPT. The kernel says EINVAL if there has been no signal.
+bool probe_request(int fd, uint64_t unique) {
+    constexpr uint64_t kOfInterrupt = 1;  // FUSE_INT_REQ_BIT
+    const fuse_out_header header = {sizeof header, -EAGAIN, unique | kOfInterrupt};
+    return write(fd, &header, sizeof header) >= 0 || errno != ENOENT;
+}
+
+void fail_request(int fd, uint64_t unique) {
+    fuse_out_header reply = {sizeof reply, -EIO, unique};
+    const iovec part = {&reply, sizeof reply};
+    send_reply(fd, &part, 1);
 }
 
 // FUSE has no notification for a size. A STORE raises it before it copies; this one has no byte to

@@ -52,7 +52,9 @@ struct RawFacts {
     Effect effect = Effect::none;
     uint64_t node = 0, other_node = 0;  // the second directory of a rename, and the like
     bool is_repeatable = false;         // a read or a wait for a lock
-    bool may_have_run = false;          // it is a change that a crashed client had received
+    bool is_page = false;               // the write-back of a mapping
+    bool runs_once = false;             // any other change
+    bool may_have_run = false;          // such a change that a crashed client had received
     bool depends_on_user = false;
     std::optional<bool> has_fsetid;
     std::optional<bool> keeps_setgid;  // SETXATTR of an ACL
@@ -73,6 +75,10 @@ bool expire_name(int fd, uint64_t directory, const std::string& name);
 
 // The kernel is to deliver all unanswered requests again, marked as such. False: it has refused.
 bool resend_requests(int fd);
+// Whether a request that was read still waits for its reply. If its caller has got a signal, the
+// kernel delivers the INTERRUPT again.
+bool probe_request(int fd, uint64_t unique);
+void fail_request(int fd, uint64_t unique);  // with EIO
 
 // As writev(2). The program whose reply is refused would wait for ever, and could not be killed:
 // its request ends with EIO instead. One that is gone (ENOENT, ENODEV) waits for nothing.

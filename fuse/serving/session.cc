@@ -14,9 +14,11 @@
 #include "common/base/log.h"
 #include "common/env/daemon.h"
 #include "fuse/callers/callers.h"
+#include "fuse/guard/request_journal.h"
 #include "fuse/kernel/queue_lap.h"
 #include "fuse/serving/bulk_copies.h"
 #include "fuse/serving/control_channel.h"
+#include "fuse/serving/kubelet_waits.h"
 
 namespace lumeofs::fusefs {
 namespace {
@@ -62,8 +64,10 @@ Session::~Session() {
     if (session_) fuse_session_destroy(session_);
 }
 
-ssize_t Session::read_request(int fd, void* into, size_t size, void* /*user*/) {
-    return read(fd, into, std::min(size, kReceiveBytes));
+ssize_t Session::read_request(int fd, void* into, size_t size, void* user) {
+    const MutableView buffer(static_cast<uint8_t*>(into), std::min(size, kReceiveBytes));
+    RequestJournal* journal = static_cast<Session*>(user)->journal_.get();
+    return journal ? journal->receive(fd, buffer) : read(fd, buffer.data(), buffer.size());
 }
 
 // The kernel may keep names for long only if it was seen to give one back.
@@ -96,7 +100,9 @@ void Session::serve(const Task& usable) {
         if (is_successor_) forget_attributes(vfs_.root());
         for (Bytes& request : std::exchange(inherited_, {})) dispatch(request);
         loop_.watch(device, [this] { receive(); });
-        unmount_timer_.repeat(kUnmountLook, [this] {
+        const auto kubelet = std::make_shared<KubeletWaits>(vfs_, options_);
+        unmount_timer_.repeat(kUnmountLook, [this, kubelet] {
+            kubelet->tick();
             stale_retries_.tick();
             if (std::exchange(quiet_, true)) let_unmount();
         });
@@ -193,12 +199,7 @@ bool Session::receive_one() {
 void Session::dispatch(std::span<uint8_t> request) {
     auto* header = reinterpret_cast<fuse_in_header*>(request.data());
     raw_ = read_raw(*header, request.size(), init_flags_);
-    if (raw_.may_have_run) {
-        fuse_out_header reply = {sizeof reply, -EIO, header->unique};
-        const iovec part = {&reply, sizeof reply};
-        send_reply(fuse_session_fd(session_), &part, 1);
-        return;
-    }
+    if (raw_.may_have_run) return fail_request(fuse_session_fd(session_), header->unique);
     dispatched_ = request;
     fuse_buf buffer = {};
     buffer.mem = header;

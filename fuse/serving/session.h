@@ -41,6 +41,7 @@ namespace lumeofs::fusefs {
 
 class BulkCopies;
 class ControlChannel;
+class RequestJournal;
 
 class Session {
 public:
@@ -60,7 +61,8 @@ public:
     void unmount();
     // Takes the kernel's connection out of a packet of the guard, and answers or replays its INIT.
     Status connect(GuardPacket& packet);
-    Status request_resend();
+    // Reads the ledger of a crashed client, and takes over its unanswered requests.
+    Result<wire::SavedMountT> recover(OwnedFd ledger);
     // From now on the guard restarts this client, and no predecessor continues. False: it has died.
     bool announce();
     void abort();  // the connection; thread-safe
@@ -199,6 +201,7 @@ private:
     void let_unmount();
     void start_notifier();
     Status initialize();
+    Status create_ledger_memory();
     void start_ledger();
     void arrived(pid_t pid);
     void watch(Request& request);  // it was not answered at once, and may be interrupted
@@ -223,6 +226,7 @@ private:
     std::vector<Bytes> inherited_;  // requests that a predecessor has left
     SharedMemory ledger_memory_;
     std::unique_ptr<client::CrashLedger> ledger_;
+    std::unique_ptr<RequestJournal> journal_;  // with a ledger, unless the kernel resends requests
     std::optional<ThreadInspector> inspector_{std::in_place, loop_};
     Nanos alive_at_ = 0;  // of a crashed predecessor
     bool is_successor_ = false;
@@ -250,8 +254,6 @@ private:
     const std::unique_ptr<BulkCopies> copies_;
     RawFacts raw_;
 };
-
-std::span<client::CrashLedger::Record> ledger_records(const SharedMemory& memory);
 
 // The table of handlers, from fuse/ops.
 const fuse_lowlevel_ops& operations();

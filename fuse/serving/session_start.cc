@@ -3,6 +3,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <string>
@@ -11,17 +12,53 @@
 #include "client/mount.h"
 #include "common/base/log.h"
 #include "common/base/release.h"
+#include "fuse/guard/request_journal.h"
 #include "fuse/kernel/kernel_connection.h"
 #include "fuse/kernel/kernel_mount.h"
 #include "fuse/serving/session.h"
 
 namespace lumeofs::fusefs {
+namespace {
 
-std::span<client::CrashLedger::Record> ledger_records(const SharedMemory& memory) {
-    using Record = client::CrashLedger::Record;
-    return {reinterpret_cast<Record*>(memory.bytes().data()),
-            memory.bytes().size() / sizeof(Record)};
+using LedgerRecord = client::CrashLedger::Record;
+
+// A guard keeps only one file for its client, so a journal precedes the ledger in it.
+size_t ledger_offset(const InitFlags& flags) {
+    return flags.resends() ? 0 : RequestJournal::kBytes;
 }
+
+std::span<LedgerRecord> ledger_records(const SharedMemory& memory, const InitFlags& flags) {
+    if (memory.bytes().size() < ledger_offset(flags)) return {};
+    const MutableView bytes = memory.bytes().subspan(ledger_offset(flags));
+    return {reinterpret_cast<LedgerRecord*>(bytes.data()), bytes.size() / sizeof(LedgerRecord)};
+}
+
+// The next open fails too, because the mapping may have outlived the program's descriptors.
+void report_lost_pages(uint64_t ino, wire::SavedClientT* state) {
+    for (const auto& handle : state->handles) handle->lost |= handle->ino == ino;
+    wire::SavedLossesT& losses = *state->losses;
+    losses.last_errc = static_cast<uint16_t>(Errc::io);
+    if (std::ranges::any_of(losses.data, [ino](const auto& one) { return one->ino == ino; }))
+        return;
+    wire::SavedDataLossT& loss = wire::append(losses.data);
+    loss.ino = ino;
+    loss.errc = losses.last_errc;
+}
+
+// Fails a request from the journal, or adds it to those that this client is to serve.
+void recover_request(int device, const InitFlags& flags, Bytes request, wire::SavedMountT* state) {
+    Bytes parsed = request;  // read_raw() rewrites it
+    auto& header = *reinterpret_cast<fuse_in_header*>(parsed.data());
+    const bool is_whole = header.len == request.size();
+    const RawFacts facts = read_raw(header, parsed.size(), flags);
+    // Even if it has ended: a client that died before it had a ledger may have failed it.
+    if (facts.is_page) report_lost_pages(facts.node, state->client.get());
+    if (facts.is_page || facts.runs_once || !is_whole) return fail_request(device, header.unique);
+    if (probe_request(device, header.unique))
+        wire::append(state->requests).bytes = std::move(request);
+}
+
+}  // namespace
 
 Status Session::mount() {
     wire::GuardMessageT message;
@@ -85,7 +122,14 @@ ssize_t Session::write_reply(int fd, iovec* parts, int count, void* user) {
     auto* self = static_cast<Session*>(user);
     const bool is_first = !self->init_answered_;
     if (is_first) self->init_answered_ = true;  // later, other threads read it
-    if (!is_first || count < 2) return send_reply(fd, parts, count);
+    if (!is_first || count < 2) {
+        const ssize_t sent = send_reply(fd, parts, count);
+        const int error = errno;
+        const uint64_t unique = static_cast<const fuse_out_header*>(parts[0].iov_base)->unique;
+        if (unique != 0 && self->journal_) self->journal_->answered(unique);
+        errno = error;
+        return sent;
+    }
     if (!self->init_reply_.empty()) {
         self->init_flags_.agreed(self->init_reply_);
         return static_cast<ssize_t>(parts[0].iov_len + parts[1].iov_len);
@@ -128,9 +172,21 @@ void Session::start_notifier() {
     });
 }
 
-Status Session::request_resend() {
-    if (resend_requests(fuse_session_fd(session_))) return {};
-    return {Errc::io, std::string("the kernel does not repeat requests: ") + std::strerror(errno)};
+Result<wire::SavedMountT> Session::recover(OwnedFd ledger) {
+    LFS_ASSIGN(const SharedMemory memory, SharedMemory::map(std::move(ledger)));
+    LFS_ASSIGN(wire::SavedClientT saved,
+               client::CrashLedger::read(ledger_records(memory, init_flags_)));
+    wire::SavedMountT state;
+    state.client = std::make_unique<wire::SavedClientT>(std::move(saved));
+    const int fd = fuse_session_fd(session_);
+    if (!init_flags_.resends()) {
+        LFS_ASSIGN(std::vector<Bytes> requests, RequestJournal::read(memory.bytes()));
+        for (Bytes& one : requests) recover_request(fd, init_flags_, std::move(one), &state);
+    } else if (!resend_requests(fd)) {
+        return Status(Errc::io,
+                      std::string("the kernel does not repeat requests: ") + std::strerror(errno));
+    }
+    return state;
 }
 
 void Session::restore(wire::SavedMountT& state) {
@@ -143,23 +199,32 @@ void Session::restore(wire::SavedMountT& state) {
     }
 }
 
+Status Session::create_ledger_memory() {
+    const size_t size =
+        ledger_offset(init_flags_) + client::CrashLedger::kFirstRecords * sizeof(LedgerRecord);
+    LFS_ASSIGN(SharedMemory memory, SharedMemory::create("lumeofs-ledger", size));
+    if (!init_flags_.resends()) {
+        // The ledger's own mapping moves when it grows.
+        LFS_ASSIGN(SharedMemory fixed, SharedMemory::map(OwnedFd::copy_of(memory.fd())));
+        journal_ = std::make_unique<RequestJournal>(std::move(fixed));
+        for (const Bytes& request : inherited_) journal_->add(request);
+    }
+    ledger_memory_ = std::move(memory);
+    return {};
+}
+
 void Session::start_ledger() {
-    using Ledger = client::CrashLedger;
     if (!options_.restarts || options_.auto_unmount) return;
-    Result<SharedMemory> memory =
-        init_flags_.resends()
-            ? SharedMemory::create("lumeofs-ledger", Ledger::kFirstRecords * sizeof(Ledger::Record))
-            : Status(Errc::nosys, "that needs Linux 6.9");
-    if (!memory) {
-        LFS_LOG(info, "a crashed client will not be restarted: {}", memory.status().text());
+    if (const Status created = create_ledger_memory(); !created.is_ok()) {
+        LFS_LOG(warn, "a crashed client will not be restarted: {}", created.text());
         return;
     }
-    ledger_memory_ = std::move(*memory);
     const auto grow = [this](size_t count) {
-        const bool grown = ledger_memory_.grow(count * sizeof(Ledger::Record)).is_ok();
-        return grown ? ledger_records(ledger_memory_) : std::span<Ledger::Record>();
+        const size_t size = ledger_offset(init_flags_) + count * sizeof(LedgerRecord);
+        const bool grown = ledger_memory_.grow(size).is_ok();
+        return grown ? ledger_records(ledger_memory_, init_flags_) : std::span<LedgerRecord>();
     };
-    ledger_ = std::make_unique<Ledger>(loop_, vfs_, grow, alive_at_);
+    ledger_ = std::make_unique<client::CrashLedger>(loop_, vfs_, grow, alive_at_);
 }
 
 bool Session::announce() {

@@ -18,13 +18,13 @@ AS_IN_CONTAINER = ["unshare", "--pid", "--fork", "--mount-proc", "--propagation"
 class Mount:
     """A client of its own, which stands for another host."""
 
-    def __init__(self, path, source, preload, wrapper):
+    def __init__(self, path, source, preload, wrapper, options):
         self.path, self.log = path, path.with_suffix(".log")
         path.mkdir()
         with open(self.log, "w") as log:
             self.process = subprocess.Popen(
                 [*wrapper, "env", f"LD_PRELOAD={preload}", f"{BUILD}/bin/lumeofs-fuse", source,
-                 path, "-f", "-o", "allow_other,suid,dev,log_level=info"], stderr=log)
+                 path, "-f", "-o", f"allow_other,suid,dev,log_level=info,{options}"], stderr=log)
         until(lambda: self.process.poll() is not None or os.path.ismount(path))
         assert self.process.poll() is None, self.log.read_text()
 
@@ -67,9 +67,9 @@ def mount(workplace, preload_for):
     sh(f"chmod 755 {top}/{name} && sync {top}/{name}")
     numbers, mounts = itertools.count(), []
 
-    def start(kernel, in_container=False):
+    def start(kernel, in_container=False, options=""):
         mounts.append(Mount(workplace / f"{name}-{next(numbers)}", f"{hosts}:/{name}",
-                            preload_for(kernel), AS_IN_CONTAINER if in_container else []))
+                            preload_for(kernel), AS_IN_CONTAINER if in_container else [], options))
         return mounts[-1]
 
     yield start

@@ -24,7 +24,6 @@ CONFORMANCE = {
 
 def assert_old_kernel_noticed(client):
     assert client.negotiated()["flags2"] == 0
-    client.await_log("a crashed client will not be restarted: that needs Linux 6.9")
     client.await_log("no cache invalidation: names are cached for 50 ms")
 
 
@@ -62,9 +61,9 @@ def test_writes_fit_the_buffer_with_large_pages(mount):
 
 def test_the_client_list_shows_which_mounts_survive_a_crash(mount):
     release = os.uname().release
-    resends = tuple(map(int, release.split(".")[:2])) >= (6, 9)
-    expected = {(str(mount("6.1").path), release, False),
-                (str(mount("running").path), release, resends)}
+    expected = {(str(mount("6.1").path), release, True),
+                (str(mount("running").path), release, True),
+                (str(mount("running", options="norestart").path), release, False)}
 
     def listed():
         answer = sh(f"{BUILD}/bin/lumeofs client list --json --dir $STATE")

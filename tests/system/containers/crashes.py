@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 from lab import sh, until
-from mounts import Mount, children_of, fails_with, has_kernel, is_mounted, synced
+from mounts import Mount, children_of, fails_with, is_mounted, synced
 
 HOLDER = """import fcntl, os
 lock = os.open("crashing/c/lock", os.O_RDWR | os.O_CREAT)
@@ -179,8 +179,6 @@ def no_restart():
 
 def crash(lab, _):
     no_restart()
-    if not has_kernel(6, 9):
-        return "no restart on this kernel"
     mount = losses(lab)
     once_only(lab, mount)
     mount.upgrade()

@@ -6,7 +6,12 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstring>
+#include <map>
 #include <vector>
+
+#include "common/base/prng.h"
+#include "fuse/guard/request_journal.h"
 
 namespace lumeofs::fusefs {
 namespace {
@@ -38,7 +43,66 @@ struct InitRequest {
     fuse_init_in init = {};
 };
 
+Bytes request_of(uint32_t opcode, uint64_t unique, size_t size) {
+    Bytes bytes(size);
+    for (size_t at = 0; at < size; ++at) bytes[at] = static_cast<uint8_t>((at + unique) % 251);
+    fuse_in_header header = {};
+    header.len = static_cast<uint32_t>(size);
+    header.opcode = opcode;
+    header.unique = unique;
+    std::memcpy(bytes.data(), &header, sizeof header);
+    return bytes;
+}
+
+struct JournaledDevice : Device {
+    void deliver(const Bytes& request) {
+        Bytes got(4'096);
+        REQUIRE(write(ends[1], request.data(), request.size()) == std::ssize(request));
+        REQUIRE(journal.receive(ends[0], got) == std::ssize(request));
+        CHECK(journal.receive(ends[0], got) == -1);
+        got.resize(request.size());
+        CHECK(got == request);
+    }
+    Result<std::vector<Bytes>> left() const { return RequestJournal::read(memory.bytes()); }
+
+    SharedMemory memory = std::move(*SharedMemory::create("test", RequestJournal::kBytes));
+    RequestJournal journal{std::move(*SharedMemory::map(OwnedFd::copy_of(memory.fd())))};
+};
+
 }  // namespace
+
+TEST_CASE("the journal holds exactly the unanswered requests, oldest first") {
+    JournaledDevice device;
+    Prng random(1);
+    std::map<uint64_t, Bytes> waiting;
+    for (uint64_t unique = 1; unique < 300; ++unique) {
+        Bytes request = request_of(FUSE_WRITE, unique, sizeof(fuse_in_header) + random.below(999));
+        unique % 5 == 0 ? device.journal.add(request) : device.deliver(request);
+        request.resize(std::min(request.size(), RequestJournal::kSlotBytes));
+        waiting[unique] = request;
+        for (const uint32_t opcode : {FUSE_FORGET, FUSE_BATCH_FORGET, FUSE_INTERRUPT})
+            device.deliver(request_of(opcode, unique + 1'000, 48));
+        const uint64_t answered = 1 + random.below(unique);
+        device.journal.answered(answered);
+        waiting.erase(answered);
+        std::vector<Bytes> expected;
+        expected.reserve(waiting.size());
+        for (const auto& entry : waiting) expected.push_back(entry.second);
+        REQUIRE(*device.left() == expected);
+    }
+}
+
+TEST_CASE("a full journal still passes requests on, but refuses a restart") {
+    JournaledDevice device;
+    for (uint64_t unique = 2; unique <= RequestJournal::kSlots; ++unique) {
+        device.journal.add(request_of(FUSE_READ, 1, 80));
+        device.journal.answered(1);
+        device.journal.add(request_of(FUSE_READ, unique, 80));
+    }
+    CHECK(device.left()->size() == RequestJournal::kSlots - 1);
+    device.deliver(request_of(FUSE_READ, 1, 80));
+    CHECK(device.left().code() == Errc::corrupt);
+}
 
 TEST_CASE("a reply that the kernel does not take ends the request with an error") {
     Device device;

@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Requests that a killed client had read get their replies, also if the kernel cannot resend."""
+import concurrent.futures
+import contextlib
+import errno
+import fcntl
+import mmap
+import os
+import re
+import signal
+import threading
+from pathlib import Path
+
+import pytest
+from lab import BUILD, sh, until
+
+RESENDS = tuple(map(int, os.uname().release.split(".")[:2])) >= (6, 9)
+CONTENT = b"c" * 8192
+
+
+@contextlib.contextmanager
+def stopped(pid):
+    """No process may start meanwhile: it would close our files, and that waits for the cluster."""
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
+def await_earlier_requests(client):
+    os.getxattr(client.path, "system.lumeofs.stats")
+
+
+def crash(client):
+    restarts = client.log.read_text().count("and is restarted")
+    for stat in Path("/proc").glob("[0-9]*/stat"):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            if int(stat.read_bytes().rsplit(b")", 1)[1].split()[1]) == client.process.pid:
+                os.kill(int(stat.parent.name), signal.SIGKILL)
+    until(lambda: client.process.poll() is not None or
+          client.log.read_text().count("and is restarted") > restarts)
+    await_earlier_requests(client)
+
+
+def blocked(client, call, *arguments):
+    """Returns the future of a call, once the client has read its request."""
+    pool = concurrent.futures.ThreadPoolExecutor(1)
+    wchan = Path(f"/proc/self/task/{pool.submit(threading.get_native_id).result()}/wchan")
+    future = pool.submit(call, *arguments)
+    until(lambda: re.search("request_wait|fuse|folio", wchan.read_text()))
+    await_earlier_requests(client)
+    return future
+
+
+def open_synced(path):
+    file = open(path, "w+b", buffering=0)
+    file.write(CONTENT)
+    os.fsync(file)
+    return file
+
+
+@pytest.mark.parametrize("kernel", ["running", "6.1"])
+def test_a_lock_waiter_survives_an_upgrade_and_crashes(mount, kernel):
+    client, other = mount(kernel), mount(kernel)
+    with open_synced(other.path / "lock") as held, open(client.path / "lock") as wanted:
+        fcntl.flock(held, fcntl.LOCK_EX)
+        waiter = blocked(client, fcntl.flock, wanted, fcntl.LOCK_EX)
+        sh(f"{BUILD}/bin/lumeofs upgrade mount {client.path}")
+        crash(client)
+        crash(client)
+        assert not waiter.done()
+        fcntl.flock(held, fcntl.LOCK_UN)
+        waiter.result(170)
+
+
+@pytest.mark.parametrize("kernel", ["running", "6.1"])
+def test_queries_continue_and_changes_fail_and_no_page_is_lost_silently(mount, kernel):
+    client = mount(kernel)
+    metad = int(Path(os.environ["STATE"], "metad1.pid").read_text().split()[0])
+    read, changed, mapped = (open_synced(client.path / name) for name in ("r", "c", "m"))
+    with read, changed:
+        with mmap.mmap(mapped.fileno(), 0) as mapping:
+            sh(f"{BUILD}/bin/lumeofs sync {client.path}")
+            os.posix_fadvise(read.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            mapping[0] = ord("m")
+            with stopped(metad):
+                crash(client)  # the next client has no leases, so all requests wait
+                query = blocked(client, os.pread, read.fileno(), 9000, 0)
+                change = blocked(client, os.utime, changed.fileno(), (1, 1))
+                write_back = blocked(client, os.fsync, mapped)
+                crash(client)
+            error = write_back.exception(170)
+        with contextlib.suppress(OSError):
+            mapped.close()
+        assert query.result(170) == CONTENT
+        assert change.exception(170).errno == errno.EIO
+    if kernel == "running" and RESENDS:
+        assert not error and (client.path / "m").read_bytes() == b"m" + CONTENT[1:]
+        return
+    assert error.errno == errno.EIO
+    with pytest.raises(OSError, match=os.strerror(errno.EIO)):
+        (client.path / "m").read_bytes()
+    sh(f"{BUILD}/bin/lumeofs sync {client.path}", "were lost", 1)
+    assert until(lambda: sh(f"cat {client.path}/m")) == CONTENT.decode()
