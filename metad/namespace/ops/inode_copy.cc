@@ -8,6 +8,21 @@
 #include "metad/namespace/quotas.h"
 
 namespace lumeofs::metad {
+namespace {
+
+// A file that was deleted since the snapshot has the policy of its nearest remaining ancestor.
+Policy policy_of_source(Tables& t, const Moment& then, InodeId ino) {
+    constexpr int kAncestorsMax = 64;
+    for (int level = 0; level < kAncestorsMax; ++level) {
+        if (t.inodes.load_any(ino).value_or(InodeRow()).nlink != 0) break;
+        const std::optional<InodeRow> former = then.inode(ino);
+        if (!former) break;
+        ino = former->parent;
+    }
+    return policy_of(t, ino);
+}
+
+}  // namespace
 
 bool InodeCopy::has_room() const {
     constexpr uint64_t kRowsToFinish = 60;
@@ -39,7 +54,7 @@ Result<bool> InodeCopy::copy_contents() {
 }
 
 Result<bool> InodeCopy::share_pieces() {
-    if (policy_of(t_, from_.ino).text() != policy_of(t_, to_.ino).text())
+    if (policy_of_source(t_, then_, from_.ino).text() != policy_of(t_, to_.ino).text())
         return Status(Errc::opnotsupp, "the storage policies differ, so the data must be copied");
     to_.is_inline = false;
     uint32_t next = 0;
