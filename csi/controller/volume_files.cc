@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <set>
 
+#include "common/base/inode_flags.h"
 #include "common/base/log.h"
 
 namespace lumeofs::csi {
@@ -50,6 +51,15 @@ Status failure_of_restore(const Json& job) {
                   fmt::format("job {} did not copy the files: {}", job["id"].text(), why));
 }
 
+// Snapshots share the tree's chunks, which would otherwise follow the policy of its new place.
+Status keep_policy(const Operation& op, const VolumeRecord& volume, const client::Attr& tree) {
+    const std::string policy = volume.request["policy"].text();
+    if (policy.empty()) return {};
+    const Status set = op.fs().set_xattr(tree.ino, std::string(kPolicyName), as_view(policy));
+    // A policy that the cluster can no longer meet must not prevent the deletion.
+    return may_be_in_progress(set.code()) ? set : Status();
+}
+
 }  // namespace
 
 Status restore_files(const Operation& op, const SnapshotRecord& from, VolumeRecord& volume) {
@@ -87,6 +97,7 @@ Status discard_files(const Operation& op, const VolumeRecord& volume) {
         const Result<client::Attr> tree = op.fs().find_link(path);
         LFS_TRY(tolerate(Errc::noent, tree.status()));
         if (!tree) continue;  // the cancelled job has removed it
+        LFS_TRY(keep_policy(op, volume, *tree));
         const auto target = fmt::format("{}/{}.{}", kRemovedDirectory, volume.id, tree->ino.value);
         LFS_TRY(tolerate(Errc::noent, op.fs().rename(path, target, false)));
     }
