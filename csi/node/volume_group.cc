@@ -3,16 +3,20 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <charconv>
+#include <cstddef>
 #include <memory>
 #include <vector>
 
 #include "common/admin/figures.h"
+#include "common/base/bytes.h"
 #include "csi/node/host_mounts.h"
 
 namespace lumeofs::csi {
@@ -33,11 +37,35 @@ bool suits_group(const struct stat& file, gid_t group) {
     return file.st_gid == group && file.st_mode == mode_with_group(file);
 }
 
+// False with errno. With an ACL, the mode's group bits are only the mask of the group's own entry.
+bool widen_group_entry(int fd, const char* name, uint16_t rights) {
+    const std::string path = descriptor_path(fd);
+    ssize_t size = getxattr(path.c_str(), name, nullptr, 0);
+    Bytes acl(size > 0 ? static_cast<size_t>(size) : 0);
+    if (size > 0) size = getxattr(path.c_str(), name, acl.data(), acl.size());
+    if (size < 0) return errno == ENODATA || errno == EOPNOTSUPP;
+    acl.resize(static_cast<size_t>(size));
+    constexpr size_t kEntry = sizeof(posix_acl_xattr_entry);
+    for (size_t at = sizeof(posix_acl_xattr_header); at + kEntry <= acl.size(); at += kEntry) {
+        uint8_t* const field = &acl[at + offsetof(posix_acl_xattr_entry, e_perm)];
+        const auto granted = get_le<uint16_t>(field);
+        if (get_le<uint16_t>(&acl[at]) != ACL_GROUP_OBJ || (granted & rights) == rights) continue;
+        put_le(field, static_cast<uint16_t>(granted | rights));
+        return setxattr(path.c_str(), name, acl.data(), acl.size(), 0) == 0;
+    }
+    return true;
+}
+
 // False with errno. A change of group clears setuid, which the mode then restores.
 bool give_to_group(int fd, const struct stat& file, gid_t group) {
     if (file.st_gid != group && fchownat(fd, "", static_cast<uid_t>(-1), group, AT_EMPTY_PATH) != 0)
         return false;
-    return S_ISLNK(file.st_mode) || suits_group(file, group) ||
+    if (S_ISLNK(file.st_mode)) return true;
+    const uint16_t rights = S_ISDIR(file.st_mode) ? 07 : 06;
+    if (!widen_group_entry(fd, "system.posix_acl_access", rights)) return false;
+    if (S_ISDIR(file.st_mode) && !widen_group_entry(fd, "system.posix_acl_default", rights))
+        return false;
+    return suits_group(file, group) ||
            chmod(descriptor_path(fd).c_str(), mode_with_group(file) & ALLPERMS) == 0;
 }
 
