@@ -52,7 +52,11 @@ struct Outage {
         away.join_again();
         REQUIRE(away.turn([&] {
             const ClientStatus now = away.vfs->status();
-            return now.lease_valid &&
+            // Inline data does not count in dirty_bytes.
+            const auto is_dirty = [](const std::string& inode) {
+                return inode.find(", dirty") != std::string::npos;
+            };
+            return now.lease_valid && std::ranges::none_of(now.inodes, is_dirty) &&
                    now.changes_logged + now.dirty_bytes + now.recovery_pending == 0;
         }));
     }

@@ -320,7 +320,7 @@ TEST_CASE_FIXTURE(Outage, "a lock released during an outage may have guarded any
     const Opened lock = *away.create("lock");
     REQUIRE(try_lock(away, lock.handle) == Errc::ok);
     away.caller.pid = kBystander;
-    const Opened file = unsynced("f", 100);
+    unsynced("f", 100);
     bool during = false;
     SUBCASE("during") {
         during = true;
@@ -335,8 +335,6 @@ TEST_CASE_FIXTURE(Outage, "a lock released during an outage may have guarded any
     restart_leader();
     REQUIRE(try_lock(other, other.open(lock.attr.ino)->handle) == Errc::ok);
     reconnect();
-    // reconnect() does not wait for inline data.
-    if (!during) REQUIRE(away.turn([&] { return cluster.committed(file.attr.ino).size > 0; }));
     CHECK(holds(during ? "lost+found-1000/d/f" : "d/f", data_of_size(100)));
 }
 
