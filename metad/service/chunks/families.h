@@ -26,6 +26,12 @@ std::vector<Candidate> favor_relatives(Leader& leader,
                                        const ChunkRow& row,
                                        std::vector<Candidate> candidates);
 
+// For Pace::Copy::length. Relatives that are copied at the same time each send their shared blocks,
+// so a shared chunk counts as a full one.
+inline uint64_t paced_length(const ChunkRow& row) {
+    return row.family || row.kept != 0 ? kChunkSize : row.length;
+}
+
 bool have_same_holders(const ChunkRow& one, const ChunkRow& other);
 
 }  // namespace lumeofs::metad

@@ -6,6 +6,7 @@
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "metad/namespace/records/upkeep.h"
+#include "metad/service/chunks/families.h"
 #include "metad/service/chunks/member_room.h"
 
 namespace lumeofs::metad {
@@ -24,9 +25,7 @@ bool holds(const std::vector<NodeId>& nodes, NodeId node) {
 }
 
 Pace::Copy repair_copy(const ChunkRow& row, NodeId target) {
-    // Relatives that are copied at the same time each send their shared blocks.
-    const uint64_t length = row.family || row.kept != 0 ? kChunkSize : row.length;
-    return {.from = row.members[0], .to = target, .bytes = row.length, .length = length};
+    return {.from = row.members[0], .to = target, .bytes = row.length, .length = paced_length(row)};
 }
 
 }  // namespace

@@ -292,8 +292,7 @@ bool Mover::hand_over(const ChunkRow& row, Changes* changes) {
 
 bool Mover::add_joiner(const ChunkRow& row, NodeId to, Purpose purpose, Changes* changes) {
     Pace::Copy copy{row.members[0], to, row.length, purpose};
-    // Relatives that are copied at the same time each send their shared blocks.
-    if (!row.family && row.kept == 0) copy.length = row.length;
+    copy.length = paced_length(row);
     if (changes->joiners >= kMovesPerPage || !leader_.pace.allows(copy, leader_.loop.now()))
         return false;
     leader_.pace.begin(row.id, copy, leader_.loop.now());
