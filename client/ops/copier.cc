@@ -96,6 +96,7 @@ void Copier::share(const Caller& caller, const CopyJob& job, const Done<uint64_t
 void Copier::pass_through(const Caller& caller,
                           const CopyJob& job,
                           const Done<uint64_t>& step_done) {
+    if (job.only_shares) return step_done(uint64_t{0});
     const uint64_t step = std::min(job.length, kCopyBytes - job.to_offset % kCopyBytes);
     const DataRange range{job.from_offset, step};
     const Done<ReadData> write = [=, this](Result<ReadData> data) {

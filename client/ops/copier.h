@@ -21,6 +21,7 @@ struct CopyJob {
     uint64_t to_offset = 0;
     uint64_t length = 0;  // still to be copied
     uint64_t copied = 0;
+    bool only_shares = false;  // it ends at the first byte that would pass through
 };
 
 class Copier {

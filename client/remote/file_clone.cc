@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/base/view_numbers.h"
+#include "client/remote/data_clone.h"
 #include "client/remote/inside.h"
 
 namespace lumeofs::client {
@@ -58,16 +59,8 @@ private:
                                             before.mode & 0777,
                                             1 | OpenMode::kNameless));
         const uint64_t shared_before = in_.bytes_shared();
-        // The last chunk is shared even if it has grown, but an appending writer is not chased.
-        const uint64_t end = (before.size / kChunkSize + 1) * kChunkSize;
-        uint64_t at = 0, step = 0;
-        do {
-            LFS_ASSIGN(step,
-                       in_.call<Result<uint64_t>>(
-                           &Vfs::copy_file_range, from_->handle, at, to_->handle, at, end - at));
-            at += step;
-        } while (step != 0 && at < before.size);
-        cloned_ = {at, in_.bytes_shared() - shared_before};
+        LFS_ASSIGN(const uint64_t size, DataClone(in_, from_->handle, *to_).run(before));
+        cloned_ = {size, in_.bytes_shared() - shared_before};
         if (ViewNumbers::is_view(source)) return false;
         LFS_ASSIGN(const Attr after, attributes_of_source());
         return after.ctime_ns != before.ctime_ns || after.size != before.size;

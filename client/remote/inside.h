@@ -31,7 +31,8 @@ struct RemoteFs::Inside {
     // Calls `method` of Vfs for `caller`, and waits for the answer.
     template <typename Answer, typename Method, typename... Args>
     Answer call(Method method, const Args&... args) {
-        return await<Answer>(loop, [&](auto done) { (*vfs.*method)(caller, args..., done); });
+        return await<Answer>(loop,
+                             [&](auto done) { std::invoke(method, *vfs, caller, args..., done); });
     }
     uint64_t bytes_shared() {
         return await<uint64_t>(loop, [this](auto done) { done(vfs->status().bytes_shared); });

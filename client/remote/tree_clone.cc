@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <map>
 
+#include "client/remote/data_clone.h"
 #include "client/remote/inside.h"
 #include "common/base/inode_flags.h"
 
@@ -19,8 +20,8 @@ public:
     // `method` of Vfs; its callback is left out.
     template <typename Answer, typename Method, typename... Args>
     Answer call(Method method, Args... args) {
-        return await<Answer>(in_.loop,
-                             [&](auto done) { (*in_.vfs.*method)(root_, args..., done); });
+        return await<Answer>(
+            in_.loop, [&](auto done) { std::invoke(method, *in_.vfs, root_, args..., done); });
     }
     Status copy(const Attr& from, InodeId dir, const std::string& name);
     Status remove(InodeId dir, const std::string& name);
@@ -29,7 +30,7 @@ public:
 
 private:
     Result<Attr> make_like(const Attr& from, InodeId dir, const std::string& name);
-    Status copy_data(InodeId from, HandleId to);
+    Status copy_data(InodeId from, const Opened& to);
     Status copy_attributes(const Attr& from, InodeId to);
     Status drop_inherited_acls(InodeId top);
 
@@ -40,15 +41,12 @@ private:
     std::map<InodeId, InodeId> linked_;  // files with several names, and their clones
 };
 
-Status RemoteFs::TreeClone::copy_data(InodeId from, HandleId to) {
+Status RemoteFs::TreeClone::copy_data(InodeId from, const Opened& to) {
     LFS_ASSIGN(const Opened source, call<Result<Opened>>(&Vfs::open, from, OpenMode::kAsStored));
-    Result<uint64_t> step = uint64_t{1};
-    for (uint64_t at = 0; at < source.attr.size && step && *step != 0; at += step ? *step : 0)
-        step = call<Result<uint64_t>>(
-            &Vfs::copy_file_range, source.handle, at, to, at, source.attr.size - at);
+    const Result<uint64_t> size = DataClone(*this, source.handle, to).run(source.attr);
     fs_.close(source.handle);
     bytes += source.attr.size;
-    return step.status();
+    return size.status();
 }
 
 Result<Attr> RemoteFs::TreeClone::make_like(const Attr& from,
@@ -63,7 +61,7 @@ Result<Attr> RemoteFs::TreeClone::make_like(const Attr& from,
         return call<Result<Attr>>(&Vfs::mknod, dir, name, from.mode, from.rdev);
     LFS_ASSIGN(const Opened made,
                call<Result<Opened>>(&Vfs::create, dir, name, 0600u, 1 | OpenMode::kExclusive));
-    Status copied = copy_data(from.ino, made.handle);
+    Status copied = copy_data(from.ino, made);
     if (copied.is_ok()) copied = call<Status>(&Vfs::flush, made.handle);
     fs_.close(made.handle);
     LFS_TRY(copied);
