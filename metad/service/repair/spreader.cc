@@ -19,6 +19,22 @@ bool is_exposed(const Stripe& stripe, const FailureDomains& domains) {
 
 }  // namespace
 
+// Shards can move between two steps, so finished copies count too. A server that is no target
+// still decides whether a chunk counts as crowded.
+void Spreader::note_activity() {
+    uint64_t online = 0;
+    for (const auto& [id, node] : leader_.nodes) {
+        if (leader_.nodes.usable(id) && !leader_.is_drained(id)) ++online;
+    }
+    const decltype(activity_) activity = {leader_.state.last_chunk().value,
+                                          leader_.state.totals().chunks,
+                                          leader_.pace.tally({Purpose::repair}).done,
+                                          leader_.pace.tally({Purpose::conversion}).done,
+                                          online};
+    was_active_ = was_active_ || activity != activity_ || !leader_.pace.under_way().empty();
+    activity_ = activity;
+}
+
 bool Spreader::is_due(const std::vector<Candidate>& targets) {
     std::vector<NodeId> usable;
     for (const Candidate& one : targets) {
@@ -33,11 +49,12 @@ bool Spreader::is_due(const std::vector<Candidate>& targets) {
         is_unlimited_ = false;
         return false;
     }
+    note_activity();
     if (is_running_ || scan_.is_mid_pass()) return true;
-    const Nanos idle_rest = std::max(kHour, 19 * (ended_at_ - begun_at_));
-    const Nanos rest = has_changed_ ? kBetweenPasses : crowded_ > 0 ? 2 * kMinute : idle_rest;
-    if (leader_.loop.now() - ended_at_ < rest) return false;
-    has_changed_ = false;
+    if (!has_changed_ && !was_active_ && crowded_ == 0) return false;
+    const Nanos rest = std::max(crowded_ > 0 ? 2 * kMinute : kHour, 19 * (ended_at_ - begun_at_));
+    if (leader_.loop.now() - ended_at_ < (has_changed_ ? kBetweenPasses : rest)) return false;
+    has_changed_ = was_active_ = false;
     begun_at_ = leader_.loop.now();
     return true;
 }

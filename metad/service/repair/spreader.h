@@ -2,13 +2,15 @@
 // Spreader: finds chunks whose replicas or shards share a zone or host needlessly, and moves them.
 //
 // A pass reads all chunks, one page per call. Passes repeat until one moves nothing, and resume
-// after a repair, a change of the available servers, or a rest of at least an hour.
+// after a change of the available servers. If chunks were created, deleted or copied, they also
+// resume after a rest of at least an hour. An idle volume that is well spread is not read again.
 //
 // A moved chunk may stop sharing blocks with its other versions. Unless an operator asks for it,
 // versions that only snapshots hold therefore stay, and targets keep 30% of their space free.
 // single-thread: the metad loop.
 #pragma once
 
+#include <array>
 #include <functional>
 
 #include "metad/placement/spread.h"
@@ -37,6 +39,7 @@ public:
     uint64_t exposed() const { return std::max(exposed_, found_exposed_); }
 
 private:
+    void note_activity();
     bool is_due(const std::vector<Candidate>& targets);
 
     Leader& leader_;
@@ -46,6 +49,8 @@ private:
     bool is_running_ = false;
     bool is_unlimited_ = false;
     bool has_changed_ = true;  // since the last pass began
+    bool was_active_ = false;  // likewise
+    std::array<uint64_t, 5> activity_ = {};
     Nanos begun_at_ = leader_.since, ended_at_ = leader_.since;
     uint64_t crowded_ = 0, found_ = 0;
     uint64_t exposed_ = 0, found_exposed_ = 0;
