@@ -12,7 +12,8 @@ namespace lumeofs::chunkd {
 namespace {
 
 constexpr Nanos kReportEvery = 3600 * kSecond;
-constexpr size_t kLostNamed = 4'096;  // chunks in a heartbeat
+constexpr size_t kLostNamed = 4'096;     // chunks in a heartbeat
+constexpr size_t kDisplacedNamed = 128;  // likewise; the leader queues them in one command
 
 uint64_t class_layout(const std::vector<std::unique_ptr<wire::DiskInfoT>>& disks) {
     uint64_t sum = 0;
@@ -100,8 +101,11 @@ void MetadDuties::fill_heartbeat(wire::HeartbeatT* beat) {
     beat->chunks = store_.chunk_count();
     beat->disks = disks();
     beat->class_layout = class_layout(beat->disks);
-    if (displaced_.empty()) displaced_ = store_.take_displaced(driver_.group(), kLostNamed);
-    for (const ChunkId chunk : displaced_) beat->displaced.push_back(chunk.value);
+    if (displaced_.empty()) displaced_ = store_.take_displaced(driver_.group(), kDisplacedNamed);
+    names_displaced_ = !displaced_.empty() && loop_.now() >= displaced_due_;
+    if (names_displaced_) {
+        for (const ChunkId chunk : displaced_) beat->displaced.push_back(chunk.value);
+    }
     beat->slow_chunks = driver_.slow_chunks();
     beat->nodes_version = nodes_version_;
     beat->used_bytes = space.used_bytes;
@@ -117,7 +121,7 @@ void MetadDuties::fill_heartbeat(wire::HeartbeatT* beat) {
 }
 
 void MetadDuties::on_beat(const wire::HeartbeatReplyT& reply) {
-    displaced_.clear();
+    if (names_displaced_) displaced_.clear();
     driver_.set_format(reply.format);
     cluster_offset_ = reply.cluster_time_ns - loop_.now();
     // Another leader knows nothing of what we hold.
@@ -127,6 +131,12 @@ void MetadDuties::on_beat(const wire::HeartbeatReplyT& reply) {
         nodes_version_ = reply.nodes_version;
         needs_.learn_nodes(reply.nodes);
     }
+}
+
+void MetadDuties::on_beat_lost() {
+    // A heartbeat with displaced chunks waits for a commit, which must not cost the lease.
+    displaced_due_ = loop_.now() + kNodeLease;
+    group_->on_beat_lost();
 }
 
 void MetadDuties::report_holdings() { report_.begin(incarnation_, false); }

@@ -38,7 +38,7 @@ public:
     void fill_heartbeat(wire::HeartbeatT* beat);
     std::vector<std::unique_ptr<wire::DiskInfoT>> disks() const;
     void on_beat(const wire::HeartbeatReplyT& reply);
-    void on_beat_lost() { group_->on_beat_lost(); }
+    void on_beat_lost();
     // At each start, to each new leader, every hour, and when a disk fails.
     void report_holdings();
 
@@ -53,7 +53,9 @@ private:
     uint64_t incarnation_ = 0;
     uint64_t nodes_version_ = 0;
     Nanos cluster_offset_ = 0;
-    std::vector<ChunkId> displaced_;  // until a heartbeat is answered
+    std::vector<ChunkId> displaced_;  // until a heartbeat that names them is answered
+    bool names_displaced_ = false;    // the last heartbeat
+    Nanos displaced_due_ = 0;
     HoldingsReport report_;
     std::unique_ptr<GroupDuties> group_;
 };

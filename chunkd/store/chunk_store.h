@@ -208,7 +208,7 @@ public:
     // Moves it to a disk of that class. `done` gets the blocks moved, or 0 if it was there.
     // nospc: no such disk has room. not_found. Other errors may pass.
     void place(ChunkId chunk, StorageClass wanted, const Placed& done);
-    // Chunks of this group that have left a full disk; each is returned once.
+    // Chunks of this group that have left a full disk. A call confirms the previous result.
     std::vector<ChunkId> take_displaced(uint32_t group, size_t max);
 
     // --- disks ----------------------------------------------------------------------------------

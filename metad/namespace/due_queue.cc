@@ -29,6 +29,10 @@ bool plainly_matches_policy(Tables& t, const ChunkRow& chunk) {
         return false;
     const Policy policy = policy_of(t, chunk.owner);
     if (chunk.is_coded()) return !chunk.family && chunk.storage_class == policy.final_class();
+    // The trash gives way when its class fills up.
+    if (chunk.storage_class && chunk.storage_class != kHdd &&
+        t.inodes.load_any(chunk.owner).value_or(InodeRow()).has(InodeFlags::kTrashed))
+        return false;
     const bool is_hot = chunk.wanted == policy.replicas && chunk.storage_class == policy.hot_class;
     if (chunk.reached.sequence != 0) return is_hot && !policy.has_cold_stage();
     // The nameless holder of spares does not have the policy that they were made for.
@@ -195,6 +199,8 @@ wire::MetaReplyT update_due(Tables& t, const wire::ApplyDueT& op) {
         const ChunkId id{verdict.chunk()};
         const auto reason = static_cast<Due>(verdict.reason());
         if (verdict.stamp() == 0) {
+            // The leader knows that no copy has to move, so an earlier reason is dropped.
+            if (reason == Due::checking) t.due.replace(t.due.load(id), {id, Due::none});
             if (const auto chunk = t.chunks.load(id)) mark_due(t, *chunk, reason);
         } else if (const auto old = t.due.load(id); old && old->stamp == verdict.stamp()) {
             t.due.replace(

@@ -10,9 +10,9 @@
 #include "common/base/planted_bug.h"
 #include "common/base/words.h"
 #include "common/wire/codec.h"
+#include "metad/service/chunks/class_placement.h"
 #include "metad/service/chunks/copy_checks.h"
 #include "metad/service/leader/addresses.h"
-#include "metad/service/leader/class_space.h"
 #include "metad/service/leader/cluster_settings.h"
 #include "metad/service/leader/preload.h"
 #include "metad/service/registration.h"
@@ -74,7 +74,6 @@ void note_figures(const wire::HeartbeatT& op, LiveNode* node) {
     node->last_volume = op.last_volume;
     node->used_bytes = op.used_bytes;
     node->class_layout = op.class_layout;
-    node->displaced.insert(op.displaced.begin(), op.displaced.end());
     node->lost_chunks = op.lost_chunks;
     node->damaged_copies = op.damaged_copies;
     node->lost = op.lost;
@@ -348,7 +347,11 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
         node->lease_until = now + leader_.settings.node_lease;
     }
     give_orders(*node, &reply);
-    responder.reply_ok(wire::encode<wire::HeartbeatReply>(reply));
+    auto answer = [responder, body = wire::encode<wire::HeartbeatReply>(reply)](bool is_queued) {
+        responder.reply_ok(is_queued ? body
+                                     : error_of<wire::HeartbeatReply>(Errc::busy, "", {}, ""));
+    };
+    queue_displaced(leader_, op.displaced, std::move(answer));
     if (op.acked_fence >= next_fence && fence_in_force(leader_, next_fence))
         events_.fence_progress();
 }

@@ -123,6 +123,7 @@ Result<bool> Disk::recover() {
     if (found.code() != Errc::not_found) LFS_TRY(found);
     if (std::exchange(identity.older, false)) LFS_TRY(write_identity(fs_, identity));
     scrub_.load_position();
+    displaced_.load();
     if (found.is_ok()) {
         LFS_ASSIGN(const bool lost, recovery.replay());
         LFS_TRY(home_.settle_holes());

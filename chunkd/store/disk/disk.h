@@ -19,6 +19,7 @@
 #include "chunkd/store/disk/reclaimer.h"
 #include "chunkd/store/disk/scrub.h"
 #include "chunkd/store/disk/space.h"
+#include "chunkd/store/files/displaced_list.h"
 #include "chunkd/store/files/identity.h"
 #include "chunkd/store/files/witness.h"
 #include "common/env/own_loop.h"
@@ -101,6 +102,7 @@ public:
     CheckpointSchedule& checkpoints() { return checkpoints_; }
     Health& health() { return health_; }
     Scrub& scrub() { return scrub_; }
+    DisplacedList& displaced() { return displaced_; }
     Probe& probe() { return probe_; }
     Space& space() { return space_; }
     const BadBlocks& bad_blocks() const { return bad_blocks_; }
@@ -134,6 +136,7 @@ private:
     Home home_;
     IndexLog index_;
     Witness witness_;
+    DisplacedList displaced_{fs_, claimed_.identity.dir};
     Space space_;
     Probe probe_;
     ChunkTable chunks_;

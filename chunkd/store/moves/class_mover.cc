@@ -10,6 +10,7 @@ namespace lumeofs::store {
 namespace {
 
 constexpr size_t kClassMovesMax = 16;
+constexpr uint64_t kSmallMoveBytes = 1 << 20;
 constexpr ptrdiff_t kDisplacementsMax = 4;
 constexpr size_t kMovedUnitsMax = size_t{1} << 17;  // beyond it, the nearest relatives must do
 constexpr Nanos kDisplaceAgainAfter = 2 * kSecond;
@@ -61,10 +62,17 @@ bool ClassMover::displaces(Disk& disk, const Access& access, const Task& retry) 
 }
 
 std::vector<ChunkId> ClassMover::take_displaced(uint32_t group, size_t max) {
-    std::set<ChunkId>& all = displaced_[group];
-    std::vector<ChunkId> taken;
-    while (!all.empty() && taken.size() < max) taken.push_back(all.extract(all.begin()).value());
-    return taken;
+    std::set<ChunkId>& taken = reported_[group];
+    const std::set<ChunkId> confirmed = std::exchange(taken, {});
+    for (const auto& disk : disks_) {
+        if (!disk->health().ok()) continue;
+        disk->displaced().remove(confirmed);
+        for (const ChunkId chunk : disk->displaced().chunks()) {
+            if (group_of(chunk) == group && !jobs_.contains(chunk) && taken.size() < max)
+                taken.insert(chunk);
+        }
+    }
+    return {taken.begin(), taken.end()};
 }
 
 bool ClassMover::is_source(const Disk& disk) const {
@@ -129,11 +137,22 @@ void ClassMover::start(ChunkId chunk) {
     job.family = lineage.family ? lineage.family : chunk;
     if (!is_urgent && moving_families_.contains(job.family)) return queued_.push_back(chunk);
     job.bytes = uint64_t{*blocks} * kBlockSize;
+    // Large chunks leave a disk in use one at a time, so that the pauses of a move go to the users.
+    const bool yields = !is_urgent && job.bytes > kSmallMoveBytes;
+    const auto is_large_move = [&from](const auto& one) {
+        return one.second.from == from && one.second.bytes > kSmallMoveBytes;
+    };
+    if (yields && ChunkMove::can_wait_for_users(*from) && std::ranges::any_of(jobs_, is_large_move))
+        return queued_.push_back(chunk);
     job.from = from;
     job.to = choose_target(job, chunk, lineage);
     if (!job.to) return finish(chunk, Status(Errc::nospc, "no disk of that class has space"));
     if (job.to->load().stalled) return finish(chunk, Status(Errc::busy, "a disk does not respond"));
     if (group) job.to->chunks().add_to_family(chunk, lineage);
+    if (!job.wanted) {
+        job.to->displaced().add(chunk);
+        reported_[group_of(chunk)].erase(chunk);  // an earlier report does not cover this move
+    }
     moving_families_.insert(job.family);
     MovedUnits& moved = moved_[from->health().disk()];
     moved.is_hint = true;
@@ -144,6 +163,7 @@ void ClassMover::start(ChunkId chunk) {
         false,
         [this, chunk](const Status& status) { arrived(chunk, status); });
     if (is_urgent) job.move->hurry();
+    if (yields) job.move->yield_to_users();
 }
 
 void ClassMover::arrived(ChunkId chunk, const Status& status) {
@@ -157,7 +177,6 @@ void ClassMover::arrived(ChunkId chunk, const Status& status) {
         if (rolled_back) rolled_back();
     }
     if (!status.is_ok()) return finish(chunk, status);
-    if (!job.wanted) displaced_[group_of(chunk)].insert(chunk);
     if (job.wanted && job.to->storage_class() != job.wanted)
         return finish(chunk, Status(Errc::again, "the class of its target has changed"));
     finish(chunk, std::max(1u, static_cast<uint32_t>(job.bytes / kBlockSize)));

@@ -4,7 +4,7 @@
 // The leader orders a chunk to its class. The store itself displaces a chunk that must grow on a
 // full disk while another disk has room, and the write waits for that.
 // Relatives move one after another, so that each shares blocks with those that have arrived.
-// No state is kept on disk: the leader repeats its orders. single-thread: the chunkd loop.
+// The leader repeats its orders, so only displacements are stored. single-thread: the chunkd loop.
 #pragma once
 
 #include "chunkd/store/moves/chunk_move.h"
@@ -18,6 +18,7 @@ public:
 
     // Both as in ChunkStore.
     void place(ChunkId chunk, StorageClass wanted, const Placed& done);
+    // A call confirms that the leader has queued the result of the previous one for this group.
     std::vector<ChunkId> take_displaced(uint32_t group, size_t max);
     // For an access that `disk` has prepared. True: `retry` runs when the move has ended.
     bool displaces(Disk& disk, const Access& access, const Task& retry);
@@ -55,9 +56,9 @@ private:
     std::map<uint32_t, MovedUnits> moved_;  // by source disk
     std::map<ChunkId, Job> jobs_;
     std::multiset<ChunkId> moving_families_;
-    std::vector<ChunkId> queued_;                      // until a move ends
-    std::map<ChunkId, Nanos> failed_at_;               // recent displacements
-    std::map<uint32_t, std::set<ChunkId>> displaced_;  // by group
+    std::vector<ChunkId> queued_;                     // until a move ends
+    std::map<ChunkId, Nanos> failed_at_;              // recent displacements
+    std::map<uint32_t, std::set<ChunkId>> reported_;  // by group; not confirmed yet
     Lifetime lifetime_;
 };
 

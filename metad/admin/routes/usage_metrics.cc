@@ -16,6 +16,10 @@ constexpr size_t kLabelBytesMax = 200;
 
 void add_class_metrics(const Facts& facts, Metrics& out) {
     std::map<std::string, uint64_t> waiting = facts.off_class;
+    for (const VolumeFacts& volume : facts.volumes) {
+        for (const Json& one : volume.share["off_class"].items())
+            waiting[one["class"].text()] += one["chunks"].number();
+    }
     for (const Json& one : classes_json(facts)) {
         const Json labels = {{"class", one["name"]}};
         out.gauge("class_capacity_bytes",
@@ -34,12 +38,12 @@ void add_class_metrics(const Facts& facts, Metrics& out) {
     }
     for (const auto& [name, chunks] : waiting)
         out.gauge("class_waiting_chunks",
-                  "Chunks of the default volume for which their class has no room",
+                  "Chunks of all volumes for which their class has no room",
                   chunks,
                   {{"class", name}});
     out.gauge("class_due_chunks",
-              "Chunks of the default volume that are to move to their class",
-              facts.policy_moves.left);
+              "Chunks of all volumes that are to move to their class",
+              facts.policy_moves.left + facts.of_volumes("class_due"));
 }
 
 void add_space_metrics(const Facts& facts, Leader& leader, Metrics& out) {

@@ -84,7 +84,7 @@ struct Telling {
 }  // namespace
 
 Json share_of(const Leader& leader) {
-    std::vector<Json> seats, keys, online, leaving, resting;
+    std::vector<Json> seats, keys, online, leaving, resting, off_class;
     for (const Seat& seat : seats_of(leader.consensus.status()))
         seats.push_back({{"node", seat.node.value}, {"votes", seat.votes}, {"well", seat.is_well}});
     std::set<std::pair<uint64_t, uint16_t>> used;
@@ -102,6 +102,8 @@ Json share_of(const Leader& leader) {
         leaving.emplace_back(order.node.value);
     for (const auto& order : record::Maintenance::load_all(leader.records()))
         resting.emplace_back(order.node.value);
+    for (const auto& [wanted, chunks] : leader.class_moves.waiting)
+        off_class.push_back({{"class", wanted.text()}, {"chunks", chunks}});
     const Totals totals = leader.state.totals();
     const Sums trash = leader.state.in_trash();
     return {{"leader", leader.settings.self.value},
@@ -111,6 +113,8 @@ Json share_of(const Leader& leader) {
             {"bytes", totals.bytes - trash.bytes},
             {"kept_files", trash.inodes() + leader.state.snapshot_count()},
             {"chunks", totals.chunks},
+            {"class_due", leader.class_moves.due},
+            {"off_class", off_class},
             {"clients", leader.sessions.size()},
             {"keys", keys},
             {"online", online},

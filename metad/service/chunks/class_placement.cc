@@ -10,6 +10,11 @@ ClassSpace class_space(const Leader& leader, NodeId node, StorageClass wanted) {
     return live ? class_space(live->disks, wanted) : ClassSpace();
 }
 
+bool has_only_class(const Leader& leader, NodeId node, StorageClass wanted) {
+    const ClassSpace space = class_space(leader, node, wanted);
+    return space.disks != 0 && space.disks == leader.nodes.find(node)->disks.size();
+}
+
 double used_share(const ClassSpace& space) {
     if (space.disks == 0) return 0;
     return 1 - static_cast<double>(space.free) / static_cast<double>(space.used + space.free + 1);
@@ -31,6 +36,22 @@ std::vector<Candidate> for_class(const Leader& leader,
         one.free_bytes = std::min(one.free_bytes, space.free);
     }
     return candidates;
+}
+
+void queue_displaced(Leader& leader,
+                     const std::vector<uint64_t>& chunks,
+                     const std::function<void(bool is_queued)>& done) {
+    constexpr size_t kDisplacedPerCommand = 200;
+    if (chunks.empty() || !leader.format().has(Feature::due_queue)) return done(true);
+    if (chunks.size() > kDisplacedPerCommand) return done(false);
+    wire::ApplyDueT command;
+    for (const uint64_t chunk : chunks)
+        command.verdicts.emplace_back(chunk, 0u, 0, static_cast<uint32_t>(Due::changed), 0u);
+    wire::CommandOpUnion op;
+    op.Set(std::move(command));
+    leader.propose(std::move(op), [done](const Result<wire::MetaReplyT>& reply) {
+        done(reply && reply->changes > 0);
+    });
 }
 
 }  // namespace lumeofs::metad

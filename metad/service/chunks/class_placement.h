@@ -2,6 +2,7 @@
 // The chunkds as seen by a chunk of one storage class. single-thread: the metad loop.
 #pragma once
 
+#include <functional>
 #include <vector>
 
 #include "metad/service/leader/class_space.h"
@@ -11,6 +12,8 @@ namespace lumeofs::metad {
 
 // Empty for an unknown node.
 ClassSpace class_space(const Leader& leader, NodeId node, StorageClass wanted);
+// Its copies are on that class, without asking it.
+bool has_only_class(const Leader& leader, NodeId node, StorageClass wanted);
 // 0 to 1; 0 without a disk.
 double used_share(const ClassSpace& space);
 // Background moves leave the last of the space to writes and repair.
@@ -20,5 +23,11 @@ bool takes_moves(const ClassSpace& space);
 std::vector<Candidate> for_class(const Leader& leader,
                                  StorageClass wanted,
                                  std::vector<Candidate> candidates);
+
+// Commits the chunks that have left a full disk to the queue of due chunks. Their chunkd forgets
+// them when its heartbeat is answered. `done` runs at once if there is nothing to commit.
+void queue_displaced(Leader& leader,
+                     const std::vector<uint64_t>& chunks,
+                     const std::function<void(bool is_queued)>& done);
 
 }  // namespace lumeofs::metad

@@ -55,7 +55,6 @@ struct LiveNode {
     std::vector<uint64_t> slow_chunks;  // recently written on a disk that keeps stalling
     bool slow = false;                  // all its disks do, or the host
     uint64_t class_layout = 0;
-    std::set<uint64_t> displaced;  // chunks that have left their class, until they are queued
     Duplicates duplicates;
     DiskLogs disk_logs;
     Nanos disk_logs_saved = 0;                            // in the replicated state

@@ -42,7 +42,7 @@ void ClassMover::offer(const DueRow& entry, const ChunkRow& row) {
         const auto& disks = leader_.nodes.at(row.holders()[i]).disks;
         const ClassSpace space = class_space(disks, row.storage_class);
         if ((is_known && (entry.misplaced & bit) == 0) ||
-            (space.disks == disks.size() && !disks.empty()))
+            has_only_class(leader_, row.holders()[i], row.storage_class))
             continue;
         const bool is_hopeless = is_known ? !takes_moves(space) : space.disks == 0;
         (is_hopeless ? task.entry.misplaced : task.unasked) |= bit;

@@ -38,6 +38,13 @@ void ClassPressure::measure(bool is_evicting) {
                 static_cast<uint64_t>((used_share(space) - kEvictsTo) * size);
         }
     }
+    // Otherwise the queue would be searched in vain for as long as the class is full.
+    const DueCounts queued = leader_.state.due_counts();
+    std::erase_if(excess_bytes_, [&](const auto& excess) {
+        const StorageClass full = excess.first.second;
+        return !queued.contains({Due::cooling, full}) ||
+               roomy_servers_.size() == roomy_servers_.count(full);
+    });
 }
 
 bool ClassPressure::relieve(const ChunkRow& row, StorageClass next) {

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "metad/service/chunks/class_placement.h"
+
 namespace lumeofs::metad {
 namespace {
 
@@ -11,6 +13,8 @@ constexpr uint64_t kRowsPerReviewStep = 2'000;
 constexpr uint64_t kUnreviewedMax = 1'000;  // walks pause above it
 constexpr Nanos kBetweenReviews = 20 * kMillisecond;
 constexpr Nanos kBetweenPolls = kBeat / 2;
+// Reviews read from time 0, so only evictions reach such an entry, and before all others.
+constexpr Nanos kUntilEvicted = -1;
 
 }  // namespace
 
@@ -57,9 +61,7 @@ void DueReview::follow_disks() {
     layouts_due_ = leader_.loop.now() + kBeat;
     const std::map<NodeId, uint64_t> stored = leader_.state.class_layouts();
     const bool uses_classes = !stored.empty() || queued(Due::checking) + queued(Due::moving) > 0;
-    for (auto& [id, node] : leader_.nodes) {
-        while (!node.displaced.empty() && decided_.verdicts.size() < kReviewedPerStep)
-            mark(ChunkId{node.displaced.extract(node.displaced.begin()).value()}, Due::checking);
+    for (const auto& [id, node] : leader_.nodes) {
         if (uses_classes && leader_.nodes.heard(id) &&
             (!stored.contains(id) || stored.at(id) != node.class_layout))
             decided_.layouts.emplace_back(id.value, node.class_layout);
@@ -133,6 +135,10 @@ void DueReview::review(const DueRow& entry, const ChunkRow& row, bool is_confirm
     // Replicas that are about to become shards need not move first.
     const bool is_converted = coding == Due::turn || coding == Due::copies;
     const StorageClass storage_class = is_converted ? row.storage_class : stage.storage_class;
+    const auto is_there = [&](NodeId node) { return has_only_class(leader_, node, storage_class); };
+    if (storage_class && storage_class != row.storage_class &&
+        std::ranges::all_of(row.holders(), is_there))
+        mark(row.id, Due::checking);  // not reported as a move
     if (stage.wanted != row.wanted || storage_class != row.storage_class)
         return restage(row, stage.wanted, storage_class);
     if (is_converted) return decide(entry, {.reason = coding});
@@ -150,6 +156,9 @@ void DueReview::review(const DueRow& entry, const ChunkRow& row, bool is_confirm
             entry.reason == Due::copies)
             return decide(entry, {.reason = Due::checking});
     }
+    if (stage.yields_class && row.storage_class != kHdd && !stage.will_change_class() &&
+        coding == Due::none)
+        return decide(entry, {.reason = Due::cooling, .at = kUntilEvicted});
     const Policy& policy = stage.policy;
     const bool has_next_stage =
         stage.is_warm && (policy.cold_replicas != 0 || row.storage_class != policy.cold_class);
@@ -173,7 +182,7 @@ void DueReview::bring_relatives(const ChunkRow& row) {
     }
 }
 
-// In the order in which the chunks would leave their class anyway.
+// First the trash, then in the order in which the chunks would leave their class anyway.
 void DueReview::evict() {
     if (queued(Due::cooling) == 0) return;
     pressure_.measure(queued(Due::evicting) != 0);
@@ -181,7 +190,7 @@ void DueReview::evict() {
     if (!pressure_.exists() || queued(Due::evicting) >= kUnreviewedMax ||
         leader_.loop.now() < eviction_.rests_until)
         return;
-    eviction_.after.reason = Due::cooling;
+    if (!eviction_.after.chunk) eviction_.after = {.reason = Due::cooling, .at = kUntilEvicted};
     const auto page = read(eviction_.after, INT64_MAX, kReviewedPerStep - reviewed_);
     if (!page) return;
     if (page->empty()) eviction_ = {{}, leader_.loop.now() + kBeat};
@@ -192,11 +201,13 @@ void DueReview::evict() {
         const std::optional<ChunkRow> row = leader_.state.chunk(entry.chunk);
         if (!row || policies_.needs_refresh(*row)) continue;
         const Stage stage = stages_.of(*row, 0);
-        if (!stage.will_change_class() || stage.is_written) continue;
-        if (stage.cold_at > entry.at) {
+        const bool is_trash = entry.at == kUntilEvicted && stage.yields_class;
+        if (!is_trash && (!stage.will_change_class() || stage.is_written)) continue;
+        const StorageClass next = is_trash ? kHdd : stage.policy.cold_class;
+        if (!is_trash && stage.cold_at > entry.at) {
             decide(entry, {.reason = Due::cooling, .at = stage.cold_at});
-        } else if (pressure_.relieve(*row, stage.policy.cold_class)) {
-            restage(*row, row->wanted, stage.policy.cold_class);
+        } else if (pressure_.relieve(*row, next)) {
+            restage(*row, row->wanted, next);
             mark(row->id, Due::evicting);
         }
     }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "common/base/inode_flags.h"
 #include "metad/service/chunks/families.h"
 
 namespace lumeofs::metad {
@@ -27,6 +28,11 @@ std::optional<ChunkPolicy> Stages::files_of(const ChunkRow& row,
     const auto former = leader_.state.former_file(row.last_owner);
     if (!former) return std::nullopt;
     return ChunkPolicy{former->policy, row.last_owner, former->changed};
+}
+
+bool Stages::is_in_trash(InodeId file) const {
+    const auto found = leader_.state.any_inode(file);
+    return found && (found->flags & InodeFlags::kTrashed) != 0;
 }
 
 bool Stages::has_ample_space(const ChunkRow& row, StorageClass wanted) const {
@@ -72,6 +78,11 @@ Stage Stages::of(const ChunkRow& row, uint32_t floor) const {
         if (stage.is_warm && (!may_stay || has_ample_space(row, policy.hot_class)))
             stage.storage_class = policy.hot_class;
     }
+    // Relatives would stop sharing blocks. A policy that leads away from hdd would undo the move.
+    stage.yields_class = !own && family.empty() && row.storage_class &&
+                         (policy.hot_class != kHdd || policy.final_class() == kHdd) &&
+                         is_in_trash(row.last_owner);
+    if (stage.yields_class && row.storage_class == kHdd) stage.storage_class = kHdd;
     if (own) {
         stage.wanted = std::max({stage.is_warm ? policy.replicas : policy.final_replicas(),
                                  floor,

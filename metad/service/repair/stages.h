@@ -18,8 +18,9 @@ struct Stage {
     uint32_t wanted = 0;
     StorageClass storage_class = {};
     Nanos cold_at = 0;
-    bool is_written = false;  // a file of it is open for writing
-    bool is_warm = false;     // it has a cold stage ahead
+    bool is_written = false;    // a file of it is open for writing
+    bool is_warm = false;       // it has a cold stage ahead
+    bool yields_class = false;  // it is in the trash, and moves to hdd if its class fills up
 
     bool will_change_class() const {
         return is_warm && policy.cold_class && storage_class && storage_class != policy.cold_class;
@@ -40,6 +41,7 @@ public:
 private:
     std::optional<ChunkPolicy> files_of(const ChunkRow& row,
                                         const std::vector<ChunkRow>& family) const;
+    bool is_in_trash(InodeId file) const;
     bool has_ample_space(const ChunkRow& row, StorageClass wanted) const;
 
     Leader& leader_;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Placement by storage class and the leader's background moves, in a whole cluster.
+#include "client/remote/data_clone.h"
 #include "metad/replica.h"
+#include "metad/service/repair/spreader.h"
 #include "tests/support/world/space_bound.h"
 #include "tests/unit/client/fixture.h"
 
@@ -222,6 +224,163 @@ TEST_CASE("classes: flash that fills up sends its coldest chunks on early") {
     CHECK(c.disks(by_age[1]) == "hhh");
     CHECK(c.disks(by_age[0]) == "sss");
     CHECK(c.disks(by_age[8]) == "sss");
+}
+
+TEST_CASE("classes: the trash leaves flash that fills up, and a restored file returns") {
+    Tiers c(3, 3);
+    c.set_policy("replica:3@ssd");
+    REQUIRE(c.admin({"PUT", "/cluster/config/trash_days", {{"value", "1"}}}).is_ok());
+    const InodeId deleted = c.add_file(2 << 20);
+    while (c.files.size() < 16) c.add_file(2 << 20);
+    const ChunkId chunk = c.state().chunk_at(deleted, 0)->id;
+    const auto disks = [&] { return c.disks(c.state().chunk(chunk).value()); };
+    c.run_for(70 * kSecond);
+    REQUIRE(c.mount.status([&](StatusDone done) { c.mount.vfs->unlink({}, kRootInode, "0", done); })
+                .is_ok());
+    c.run_for(30 * kSecond);
+    CHECK(disks() == "sss");
+    c.limit_flash(1);
+    CHECK(c.soon([&] { return disks() == "hhh"; }));
+    c.limit_flash(0);
+    c.run_for(20 * kSecond);
+    CHECK(disks() == "hhh");
+    REQUIRE(c.admin({"POST", "/trash/restore", {{"path", "/0"}}}).error_text() == "");
+    c.await("sss");
+    c.check_settled();
+}
+
+TEST_CASE("classes: a displaced chunk returns although its report is lost") {
+    Tiers c(3, 3, 3);
+    c.set_policy("replica:3@ssd");
+    const InodeId ino = c.add_file();
+    c.check_settled();
+    c.servers().chunkd(0).disk->model("/flash").capacity = 1;
+    c.run_for(3 * kSecond);
+    const ChunkId chunk = c.state().chunk_at(ino, 0)->id;
+    const auto is_displaced = [&] {
+        return c.servers().chunkd(0).chunkd->store()->class_of(chunk) == kHdd;
+    };
+    // The store is asked directly, because a client's write might queue the chunk by itself.
+    c.servers().chunkd(0).chunkd->store()->prepare(
+        {chunk, 1 << 20, 32 << 20, store::Access::Use::write}, [] {});
+    REQUIRE(c.run_until(is_displaced, kMinute));
+    SUBCASE("the chunkd crashes") {
+        c.kill_metads();
+        c.run_for(2 * kSecond);
+        c.kill_chunkd(0);
+        c.start_chunkd(0);
+        for (size_t i = 0; i < 3; ++i) c.start_metad(i);
+    }
+    SUBCASE("the leader crashes when the report arrives") {
+        const Nanos displaced_at = c.now();
+        const metad::LiveNode& node = c.leader_memory().nodes.at(NodeId{Cluster::chunkd_id(0)});
+        REQUIRE(c.run_until([&] { return node.last_beat > displaced_at; }));
+        c.change_leader();
+    }
+    CHECK(c.soon([&] { return c.leader_memory().class_moves.waiting.contains(kSsd); }));
+    c.limit_flash(0);
+    c.await("sss");
+    c.check_settled();
+    CHECK(c.servers().chunkd(0).chunkd->store()->take_displaced(0, 9).empty());
+}
+
+TEST_CASE("classes: chunks on servers with only their class are not reported as moving") {
+    Tiers c(4, 1);
+    c.kill_chunkd(0);
+    c.run_for(20 * kSecond);
+    const InodeId ino = c.add_file();
+    c.set_policy("replica:3@hdd");
+    const metad::ClassMoves& moves = c.leader_memory().class_moves;
+    CHECK(!c.run_until([&] { return moves.due > 0; }, 10 * kSecond));
+    CHECK(c.state().chunk_at(ino, 0)->storage_class == kHdd);
+    c.check_settled();
+}
+
+TEST_CASE("classes: the metrics count the waiting chunks of other volumes") {
+    Cluster c(
+        {.metads = 1, .chunkds = 3, .clients = 0, .alike = true, .volumes = 1, .with_flash = 1}, 2);
+    c.run_for(20 * kSecond);
+    ClientOptions options;
+    options.volume = "v1";
+    TestClient mount(c, 7, options);
+    REQUIRE(mount.status([&](StatusDone done) { mount.vfs->start(done); }).is_ok());
+    const auto set = [&](StatusDone done) {
+        mount.vfs->setxattr({}, kRootInode, "lumeofs.policy", as_view("replica:3@ssd"), 0, done);
+    };
+    REQUIRE(mount.status(set).is_ok());
+    mount.written("file", pattern(1, 100'000));
+    c.run_for(30 * kSecond);
+    const Json metrics = c.servers().order({"GET", "/metrics"}).json;
+    std::set<std::string> waiting;
+    for (const Json& one : metrics["items"].items()) {
+        if (one["name"].text() == "lumeofs_class_waiting_chunks")
+            waiting.insert(one["value"].text());
+    }
+    CHECK(waiting == std::set<std::string>{"0", "1"});
+}
+
+// As RemoteFs::Inside.
+struct BlockingCalls {
+    template <typename Answer, typename Call, typename... Args>
+    Answer call(Call method, const Args&... args) {
+        std::optional<Answer> answer;
+        std::invoke(method, *mount.vfs, Caller(), args..., [&](Answer got) {
+            answer.emplace(std::move(got));
+        });
+        REQUIRE(mount.turn([&] { return answer.has_value(); }));
+        return *answer;
+    }
+
+    TestClient& mount;
+};
+
+TEST_CASE("classes: a clone keeps its holes, also under another policy") {
+    Tiers c(3, 3);
+    BlockingCalls calls{c.mount};
+    const InodeId dir = calls.call<Result<Attr>>(&Vfs::mkdir, kRootInode, "d", 0755u)->ino;
+    const uint64_t size = 3 * kChunkSize;
+    uint64_t shared = 0;
+    SUBCASE("shared") { shared = size; }
+    SUBCASE("copied") { c.set_policy("replica:3@ssd", dir); }
+    const Opened from = *c.mount.create("from");
+    const Opened to = *calls.call<Result<Opened>>(&Vfs::create, dir, "to", 0644u, 2u);
+    const Bytes data = pattern(1, 2 * kBlockSize);
+    for (const uint64_t at : {size / 4, size / 2})
+        REQUIRE(c.mount.write(from.handle, at, data).is_ok());
+    REQUIRE(c.mount.fsync(from.handle).is_ok());
+    const Attr source = *c.mount.truncate(from.attr.ino, size);
+    CHECK(*client::DataClone(calls, from.handle, to).run(source) == size);
+    REQUIRE(c.mount.fsync(to.handle).is_ok());
+    CHECK(c.mount.vfs->status().bytes_shared == shared);
+    CHECK(c.mount.getattr(to.attr.ino)->size == size);
+    CHECK(c.mount.getattr(to.attr.ino)->allocated == 2 * data.size());
+    for (const uint64_t at : {size / 4, size / 2})
+        CHECK(*c.mount.read(to.handle, at, data.size()) == data);
+}
+
+TEST_CASE("background work: the zone check reads an idle volume only once") {
+    Tiers c(4, 0);
+    for (size_t i = 0; i < 4; ++i) {
+        c.kill_chunkd(i);
+        c.servers().chunkd(i).configure = [i](chunkd::ChunkdConfig& config) {
+            config.zone = std::to_string(i % 3);
+        };
+        c.start_chunkd(i);
+    }
+    c.run_for(10 * kSecond);
+    c.add_file();
+    c.run_for(3 * kMinute);
+    metad::Spreader spreader(c.leader_memory());
+    const auto rows_of_step = [&] {
+        const uint64_t before = c.state().rows_read();
+        spreader.step([](const metad::ChunkRow&, NodeId, NodeId) { return true; }, true);
+        return c.state().rows_read() - before;
+    };
+    CHECK(rows_of_step() > 0);
+    c.run_for(kHour + kMinute);
+    CHECK(rows_of_step() == 0);
+    for (const ChunkId last = c.state().last_chunk(); c.state().last_chunk() == last;) c.add_file();
+    CHECK(rows_of_step() > 0);
 }
 
 TEST_CASE("background work: chunks that wait to become cold cost an idle leader nothing") {

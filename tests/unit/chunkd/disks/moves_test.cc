@@ -409,6 +409,31 @@ TEST_CASE("classes: a chunk moves under writes, also while its disk is being dra
     CHECK(f.store->class_of(kA) == kHdd);
 }
 
+TEST_CASE("classes: large chunks leave a disk in use slowly, and an idle one at full speed") {
+    MixedDisks f;
+    Writer writer(f, pattern(kMebibyte, 1));
+    f.fill(kA, writer.acknowledged);
+    for (uint64_t id = 10; id < 18; ++id) f.fill(ChunkId{id}, pattern(4 * kMebibyte, id));
+    f.add_flash();
+    f.loop.run_for(kMinute);
+    f.disk.model("/one").seek = kMillisecond / 10;
+    f.disk.model("/one").bytes_per_second = 500 * kMebibyte;
+    const auto time_to_move = [&](uint64_t first) {
+        const Nanos began = f.loop.now();
+        size_t arrived = 0;
+        for (uint64_t id = first; id < first + 4; ++id)
+            f.store->place(ChunkId{id}, kSsd, [&](const auto& to) { arrived += to.is_ok(); });
+        REQUIRE(f.loop.run_until([&] { return arrived == 4; }));
+        return f.loop.now() - began;
+    };
+    constexpr Nanos kReadTime = 32 * kMillisecond;
+    CHECK(time_to_move(10) < 3 * kReadTime);
+    writer.write();
+    const Nanos in_use = time_to_move(14);
+    CHECK(in_use > 20 * kReadTime);
+    CHECK(in_use < 60 * kReadTime);
+}
+
 TEST_CASE("classes: relatives that are ordered one by one stay shared") {
     for (const bool has_family : {false, true}) {
         CAPTURE(has_family);
