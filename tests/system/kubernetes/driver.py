@@ -21,6 +21,7 @@ MODES = {"ReadWriteOnce": "SINGLE_NODE_MULTI_WRITER", "ReadOnlyMany": "MULTI_NOD
          "ReadWriteOncePod": "SINGLE_NODE_SINGLE_WRITER"}
 DEFAULT, STORAGE = "/api/v1/namespaces/default", "/apis/storage.k8s.io/v1"
 OWN_PODS = "/api/v1/namespaces/lumeofs/pods"
+DAEMON_SET = "/apis/apps/v1/namespaces/lumeofs/daemonsets/lumeofs-"
 controller = Client("/run/controller.sock")
 
 
@@ -68,6 +69,17 @@ def pids_of(role, program=""):
                           and program in (path / "comm").read_text())
 
 
+def await_rollout(role):
+    """Kubernetes keeps one timer per DaemonSet for minReadySeconds. If the old pod's is still
+    running when the new pod gets ready, the rollout stalls until the DaemonSet changes again."""
+    def has_ended():
+        daemons = api(DAEMON_SET + role, "PATCH",
+                      {"metadata": {"annotations": {"checked": str(time.time() // 10)}}})
+        return (daemons["status"]["observedGeneration"] == daemons["metadata"]["generation"]
+                and daemons["status"].get("updatedNumberScheduled"))
+    until(has_ended, 300)
+
+
 def replace(roles, image=None):
     """By a rolling update, or without an image by deleting the pods."""
     old = {role: settled(role)["metadata"]["name"] for role in roles}
@@ -75,11 +87,11 @@ def replace(roles, image=None):
         if image:
             template = {"metadata": {"annotations": {"replaces": name}},
                         "spec": {"containers": [{"name": role, "image": image}]}}
-            api("/apis/apps/v1/namespaces/lumeofs/daemonsets/lumeofs-" + role, "PATCH",
-                {"spec": {"template": template}})
+            api(DAEMON_SET + role, "PATCH", {"spec": {"template": template}})
         else:
             api(f"{OWN_PODS}/{name}", "DELETE")
     for role, name in old.items():
+        await_rollout(role)
         settled(role, name)
     wait_for_guard()
 
@@ -128,7 +140,8 @@ def claim(name, mode="ReadWriteOnce", size=1 << 30, **more):
 class Pod:
     """Has the claim at /data, its subPath at /part, and the host's /usr and /run/shared."""
 
-    def __init__(self, name, command="true", user=0, group=None, sub_path=False):
+    def __init__(self, name, command="true", user=0, group=None, sub_path=False, volume=None,
+                 waits=True):
         self.name, self.path = name, f"{DEFAULT}/pods/{name}"
         host = {"usr": "/usr", "passwd": "/etc/passwd", "shared": "/run/shared"}
         mounts = [{"name": key, "mountPath": path, "readOnly": key != "shared"}
@@ -141,11 +154,21 @@ class Pod:
             "containers": [{"name": "app", "image": kube.BUSYBOX, "volumeMounts": mounts,
                             "command": ["sh", "-c", command + "; exec sleep 86400"]}],
             "volumes": [{"name": key, "hostPath": {"path": path}} for key, path in host.items()]
-            + [{"name": "data", "persistentVolumeClaim": {"claimName": name}}]}})
-        until(lambda: kube.is_ready(api(self.path)), 300)
+            + [{"name": "data", "persistentVolumeClaim": {"claimName": volume or name}}]}})
+        if waits:
+            self.wait_until_ready()
+
+    def wait_until_ready(self, seconds=300):
+        until(lambda: kube.is_ready(api(self.path)), seconds)
 
     def sh(self, command, *expected):
         return sh(f"kubectl exec {self.name} -- sh -ec {shlex.quote(command)}", *expected)
+
+
+def delete(*pods):
+    for pod in pods:
+        api(pod.path, "DELETE")
+    until(lambda: not any(api(pod.path) for pod in pods), 300)
 
 
 def delete_pods():

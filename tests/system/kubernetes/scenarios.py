@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The steps of the suite. Each takes the Lab and the command line."""
+import functools
 import glob
 import os
 import random
@@ -77,7 +78,6 @@ def upgrades(lab, options):
 
 
 def kills(lab, options):
-    """Needs Linux 6.9."""
     writer = Report("/run/shared/killed", claim("killed") + "/part/records")
     pod = Pod("killed", WRITER + "killed", sub_path=True)
     driver.wait_for_guard()
@@ -105,11 +105,14 @@ def quota(lab, options):
 
 def groups(lab, options):
     files = claim("groups")
-    sh(f"""cd {files}; umask 077
-           for d in $(seq {options.files // 1000}); do mkdir $d; touch $d/{{1..1000}}; done
-           lumeofs sync .""")
-    Pod("groups", user=1000, group=2000).sh(
-        "find /data -type f -gid 2000 -perm 660 | wc -l", f"^{options.files}$")
+    sh(f"cd {files}; umask 077; mkdir 1; touch 1/{{1..1000}}; lumeofs sync .")
+    for copy in range(2, options.files // 1000 + 1):
+        sh(f"lumeofs clone -r /k8s/volumes/groups/data/{{1,{copy}}}")
+    before = entries(lab)
+    pod = Pod("groups", user=1000, group=2000, waits=False)
+    pod.wait_until_ready(1200)
+    figure("first_start_entries", entries(lab) - before)
+    pod.sh("find /data -type f -gid 2000 -perm 660 | wc -l", f"^{options.files}$")
     driver.delete_pods()
     driver.wait_until_unmounted()
     before = entries(lab)
@@ -147,23 +150,48 @@ def untar(lab, options):
 
 
 def outage(lab, options):
-    """The kubelet calls stat on a subPath before it calls the driver, so that pod ends later."""
     claim("whole")
     claim("partial")
+    claim("reader", "ReadWriteMany")
     write = "while echo x >>/data/f; do sleep 0.1; done"
     whole, partial = Pod("whole", write), Pod("partial", write, sub_path=True)
+    reader = Pod("reader", """echo kept >/part/f; /usr/bin/sync /part/f
+        while stat /part >/dev/null && grep -q kept /part/f; do
+            touch /run/shared/read; sleep 0.5; done""", sub_path=True)
+    beside_reader = functools.partial(Pod, sub_path=True, volume="reader")
+    neighbour = beside_reader("neighbour")
+    has_read = Path("/run/shared/read")
+    until(has_read.exists)
+    driver.wait_for_guard()
+    staged = glob.glob("/var/lib/kubelet/plugins/kubernetes.io/csi/*/*/globalmount")
+    assert len(staged) == 3
     servers = list(lab.running)
     for name in servers:
         lab.stop(name, signal.SIGKILL)
     try:
-        until(lambda: b'"lease_valid":false' in os.getxattr("mnt", "system.lumeofs.stats"))
-        for pod in partial, whole:
-            kube.api(pod.path, "DELETE")
-        until(lambda: not kube.api(whole.path), 300)
+        for path in staged:
+            until(lambda: b'"lease_valid":false' in os.getxattr(path, "system.lumeofs.stats"))
+        late, cancelled = (beside_reader(name, waits=False) for name in ("late", "cancelled"))
+        for pod in late, cancelled:
+            until(lambda: "failed to prepare subPath" in str(kube.api(pod.path)["status"]), 300)
+        has_read.unlink()
+        driver.delete(whole, partial, cancelled)
+        kube.stop("kubelet")
+        kube.start("kubelet")
+        driver.delete(neighbour)
+        assert not has_read.exists() and not kube.is_ready(kube.api(late.path))
     finally:
         for name in servers:
             lab.start(name)
     lab.wait_until_stable(3)
+    until(has_read.exists, 300)  # its loop ends at the first error
+    assert kube.api(reader.path)["status"]["containerStatuses"][0]["restartCount"] == 0
+    late.wait_until_ready()
+    late.sh("cat /part/f", "kept")
+    # The restarted kubelet has forgotten any volume that it was unstaging. That must block no pod.
+    for pod in [Pod(name, waits=False) for name in ("whole", "partial")]:
+        pod.wait_until_ready()
+        pod.sh("cat /data/f; echo y >>/data/f", "^x$")
 
 
 def stale_mounts(lab, options):
