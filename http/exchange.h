@@ -32,6 +32,7 @@ struct Reply {
     // Instead of `body`: `size` bytes, asked for piece by piece. A count of 0 ends the connection.
     std::function<size_t(uint64_t at, MutableView into)> source;
     uint64_t size = 0;
+    static constexpr uint64_t kUnknownSize = UINT64_MAX;  // a count of 0 then ends only the body
 };
 
 class Exchange {

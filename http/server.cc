@@ -12,18 +12,21 @@
 namespace lumeofs::http {
 namespace {
 
-constexpr unsigned kSilenceSeconds = 20;
 constexpr int kLingerSilenceMs = 2'000;
 constexpr size_t kSentAtOnce = 512 * 1024;
 
 // The time in which we wait for the cluster is not the visitor's silence.
 struct OurTurn {
-    explicit OurTurn(MHD_Connection* of) : connection(of) { set(0); }
-    ~OurTurn() { set(kSilenceSeconds); }
+    OurTurn(const Server& server, MHD_Connection* of)
+        : connection(of), pause_seconds(server.options.pause_seconds) {
+        set(0);
+    }
+    ~OurTurn() { set(pause_seconds); }
     void set(unsigned seconds) const {
         MHD_set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT, seconds);
     }
     MHD_Connection* connection;
+    unsigned pause_seconds;
 };
 
 std::string address_of(int socket, int (*which_end)(int, sockaddr*, socklen_t*)) {
@@ -42,24 +45,33 @@ int socket_of(MHD_Connection* connection) {
 
 Stragglers& stragglers_of(void* server) { return static_cast<Server*>(server)->stragglers; }
 
-MHD_Response* streamed(MHD_Connection* connection, const Reply& reply) {
-    using Source = std::pair<MHD_Connection*, decltype(reply.source)>;
-    const auto read = [](void* own, uint64_t at, char* into, size_t size) {
-        const Source& source = *static_cast<Source*>(own);
-        const OurTurn turn(source.first);
-        const size_t count = source.second(at, {reinterpret_cast<uint8_t*>(into), size});
-        return count == 0 ? MHD_CONTENT_READER_END_WITH_ERROR : static_cast<ssize_t>(count);
+MHD_Response* streamed(const Server& server, MHD_Connection* connection, const Reply& reply) {
+    static_assert(Reply::kUnknownSize == MHD_SIZE_UNKNOWN);
+    struct Source {
+        const Server& server;
+        MHD_Connection* connection;
+        decltype(Reply::source) read;
+        bool has_size;
     };
-    return MHD_create_response_from_callback(reply.size,
-                                             std::clamp<size_t>(reply.size, 1, kSentAtOnce),
-                                             read,
-                                             new Source(connection, reply.source),
-                                             [](void* own) { delete static_cast<Source*>(own); });
+    const auto read = [](void* own, uint64_t at, char* into, size_t size) -> ssize_t {
+        const Source& source = *static_cast<Source*>(own);
+        const OurTurn turn(source.server, source.connection);
+        const size_t count = source.read(at, {reinterpret_cast<uint8_t*>(into), size});
+        if (count != 0) return static_cast<ssize_t>(count);
+        return source.has_size ? MHD_CONTENT_READER_END_WITH_ERROR
+                               : MHD_CONTENT_READER_END_OF_STREAM;
+    };
+    return MHD_create_response_from_callback(
+        reply.size,
+        std::clamp<size_t>(reply.size, 1, kSentAtOnce),
+        read,
+        new Source{server, connection, reply.source, reply.size != Reply::kUnknownSize},
+        [](void* own) { delete static_cast<Source*>(own); });
 }
 
 MHD_Result send_reply(const Server& server, MHD_Connection* connection, Reply reply) {
     MHD_Response* response = reply.source
-                                 ? streamed(connection, reply)
+                                 ? streamed(server, connection, reply)
                                  : MHD_create_response_from_buffer(
                                        reply.body.size(), reply.body.data(), MHD_RESPMEM_MUST_COPY);
     if (response == nullptr) return MHD_NO;
@@ -108,20 +120,26 @@ MHD_Result on_request(void* context,
                       void** own) {
     Visit& visit = *static_cast<Visit*>(*own);
     Server& server = *static_cast<Server*>(context);
-    const OurTurn turn(connection);
+    const OurTurn turn(server, connection);
     if (!visit.exchange) {
         read_head(connection, method, &visit);
         server.stragglers.forget(visit.socket);
         std::optional<Reply> early = server.handler(visit);
         visit.is_answered_early = early.has_value();
-        if (!visit.may_take_long) server.stragglers.await(visit.socket);
+        if (!visit.may_take_long || !early) server.stragglers.await(visit.socket);
         return early ? send_reply(server, connection, std::move(*early)) : MHD_YES;
     }
     if (*size == 0) {
         server.stragglers.forget(visit.socket);
-        return send_reply(server, connection, visit.exchange->finish());
+        Reply reply = visit.exchange->finish();
+        if (!visit.may_take_long && server.options.pause_seconds > Stragglers::kSeconds)
+            server.stragglers.await(visit.socket);
+        return send_reply(server, connection, std::move(reply));
     }
+    // Each piece of a long body has its own deadline.
+    if (visit.may_take_long) server.stragglers.forget(visit.socket);
     visit.exchange->take(as_view({body, std::exchange(*size, 0)}));
+    if (visit.may_take_long) server.stragglers.await(visit.socket);
     return MHD_YES;
 }
 
@@ -171,7 +189,7 @@ bool Server::serve(int socket, const auth::Certificate* tls) {
         {MHD_OPTION_CONNECTION_LIMIT, options.connections, nullptr},
         {MHD_OPTION_PER_IP_CONNECTION_LIMIT, options.connections_per_address, nullptr},
         {MHD_OPTION_CONNECTION_MEMORY_LIMIT, options.buffer_bytes, nullptr},
-        {MHD_OPTION_CONNECTION_TIMEOUT, kSilenceSeconds, nullptr},
+        {MHD_OPTION_CONNECTION_TIMEOUT, static_cast<intptr_t>(options.pause_seconds), nullptr},
         {MHD_OPTION_URI_LOG_CALLBACK, reinterpret_cast<intptr_t>(on_uri), nullptr},
         {MHD_OPTION_NOTIFY_COMPLETED, reinterpret_cast<intptr_t>(on_end), this},
         {MHD_OPTION_NOTIFY_CONNECTION, reinterpret_cast<intptr_t>(on_connection), this},

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Server: the only user of libmicrohttpd. Each connection has a thread, so that a handler simply
-// waits for the cluster. Connections, their buffers and their silence (20 s) are bounded.
+// waits for the cluster. Connections, their buffers and their silence are bounded.
 // It serves lumeofs-http or lumeofs-s3 until the process ends.
 // single-thread: main; handlers run on the threads of their connections.
 #pragma once
@@ -24,7 +24,7 @@ struct Visit {
     bool has_tls = false;
     bool is_answered_early = false;
     // The handler sets these two.
-    bool may_take_long = false;  // the body has no deadline
+    bool may_take_long = false;  // the body and the reply have no deadline
     std::unique_ptr<Exchange> exchange = {};
 
     std::string peer_address() const;
@@ -40,6 +40,8 @@ struct Server {
         int buffer_bytes;             // of a connection; the headers must fit
         bool lingers;                 // after an early reply, until the client has stopped sending
         std::map<std::string, std::string> headers;  // of every reply that lacks them
+        // The longest pause of a client that receives a reply which may take long.
+        unsigned pause_seconds = Stragglers::kSeconds;
     };
 
     Handler handler;
