@@ -18,6 +18,18 @@ void Segment::fill(Result<Buffer> result) {
     for (const Waiter& one : waiters) one.call();
 }
 
+// Consumed data goes first, then the far ends of the streams that were used longest ago.
+void CacheBudget::set_limit(uint64_t bytes) {
+    limit_ = bytes;
+    set_lent(lent_);
+    for (auto next = by_use_.begin(); next != by_use_.end() && bytes_ > usable();) {
+        const ReadStream& stream = **next++;
+        stream.cache->drop_before(stream.read_to, stream.reader);
+    }
+    while (bytes_ > usable())
+        by_use_.front()->cache->drop(by_use_.front()->segments.rbegin()->first, 1);
+}
+
 std::shared_ptr<Segment> ReadCache::find(uint64_t offset) const {
     auto it = segments_.upper_bound(offset);
     if (it == segments_.begin()) return nullptr;

@@ -72,12 +72,13 @@ public:
     // The write buffer may borrow unused memory. A quarter always remains for readers.
     uint64_t lendable() const { return limit_ - std::clamp(bytes_, limit_ / 4, limit_); }
     void set_lent(uint64_t bytes) { lent_ = std::min(bytes, limit_ - limit_ / 4); }
+    void set_limit(uint64_t bytes);  // evicts the excess at once
 
 private:
     friend class ReadCache;
     uint64_t usable() const { return limit_ - lent_; }
 
-    const uint64_t limit_;
+    uint64_t limit_;
     uint64_t lent_ = 0;
     uint64_t bytes_ = 0;
     uint64_t fetched_ = 0;           // ever, by all caches

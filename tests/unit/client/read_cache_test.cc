@@ -32,6 +32,24 @@ TEST_CASE("the caches of all files share one bound; those used longest ago give 
     CHECK(two.find(4 * kMiB));
 }
 
+TEST_CASE("a lowered budget keeps the data that its readers need next") {
+    constexpr uint64_t kMiB = 1 << 20;
+    auto budget = std::make_shared<CacheBudget>(8 * kMiB);
+    ReadCache paused(budget), finished(budget);
+    for (uint64_t offset = 0; offset < 4 * kMiB; offset += kMiB) paused.add(offset, kMiB);
+    paused.note_read(kMiB);
+    finished.add(0, kMiB);
+    finished.note_read(kMiB);
+    budget->set_limit(2 * kMiB);
+    CHECK(budget->bytes() == 2 * kMiB);
+    CHECK((paused.find(kMiB) && paused.find(2 * kMiB)));
+    budget->set_lent(kMiB);
+    budget->set_limit(0);
+    CHECK(budget->bytes() == 0);
+    budget->set_limit(8 * kMiB);
+    CHECK(paused.fair_share() == 8 * kMiB);
+}
+
 TEST_CASE("consumed data is evicted before the read-ahead of a slow stream") {
     constexpr uint64_t kMiB = 1 << 20;
     auto budget = std::make_shared<CacheBudget>(4 * kMiB);
