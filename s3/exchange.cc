@@ -9,6 +9,7 @@
 #include "s3/calls/routes.h"
 #include "s3/protocol/encoding.h"
 #include "s3/protocol/limits.h"
+#include "s3/slow_reply.h"
 #include "s3/store/key_path.h"
 
 namespace lumeofs::s3 {
@@ -65,6 +66,7 @@ public:
     }
 
     ~S3Exchange() override {
+        slow_reply_.reset();
         call_.reset();
         if (!is_monitoring(request_)) record();
         --gateway_.statistics.active_requests;
@@ -90,11 +92,7 @@ public:
     }
 
     Reply finish() override {
-        Result<Reply> result = run();
-        call_.reset();
-        status_ = result.status();
-        Reply reply = result ? std::move(*result) : error_reply();
-        http_status_ = reply.status;
+        Reply reply = call_ && route_->is_slow() ? answer_slowly() : answer();
         reply.headers["x-amz-request-id"] = id_;
         std::atomic<uint64_t>& sent = gateway_.statistics.sent_bytes;
         sent += reply.body.size();
@@ -140,7 +138,15 @@ private:
                            gateway_.options.region,
                            key_name_,
                            std::move(body)});
-        return route_->open_writer ? route_->open_writer(*call_) : Status();
+        return route_->open_writer ? open_writer(*call_) : Status();
+    }
+
+    Status open_writer(Call& call) const {
+        LFS_TRY(route_->open_writer(call));
+        call.hash_thread = HashThread::start(call.body);
+        if (call.hash_thread)
+            call.writer->observe([&call](const Buffer& piece) { call.hash_thread->add(piece); });
+        return {};
     }
 
     // The caller is not authenticated yet, and learns nothing about the cluster.
@@ -153,9 +159,25 @@ private:
         return error(Code::service_unavailable, "the gateway cannot check access keys now");
     }
 
+    Reply answer_slowly() {
+        SlowReply& slow = slow_reply_.emplace();
+        call_->accept = [&slow] { slow.accept(); };
+        return slow.start([this] { return answer(); });
+    }
+
+    Reply answer() {
+        Result<Reply> result = run();
+        call_.reset();
+        status_ = result.status();
+        Reply reply = result ? std::move(*result) : error_reply();
+        http_status_ = reply.status;
+        return reply;
+    }
+
     Result<Reply> run() {
         LFS_TRY(status_);
         if (!call_) return answer_monitor(gateway_, request_.path, peer_);
+        call_->hash_thread.reset();
         LFS_ASSIGN(call_->sums, call_->body.finish());
         return route_->handler(*call_);
     }
@@ -200,6 +222,7 @@ private:
     std::optional<Call> call_;
     Status status_;
     int http_status_ = 0;
+    std::optional<SlowReply> slow_reply_;  // its thread owns the three fields above
 };
 
 }  // namespace

@@ -21,6 +21,7 @@ using namespace lumeofs;
 namespace {
 
 constexpr unsigned kStopSeconds = 30;
+constexpr unsigned kDownloadPauseSeconds = 3'600;
 
 [[noreturn]] void fail(const Status& status, int exit_status) {
     fmt::print(stderr, "lumeofs-s3: {}\n", status.to_string());
@@ -80,7 +81,8 @@ int main(int argc, char** argv) {
          .connections_per_address = 0,
          .buffer_bytes = 256 * 1024,
          .lingers = true,
-         .headers = {{"X-Content-Type-Options", "nosniff"}}}};
+         .headers = {{"X-Content-Type-Options", "nosniff"}},
+         .pause_seconds = kDownloadPauseSeconds}};
     serve(gateway, server, socket);
     keys->reset();  // closes the sessions, so that no other client waits for their leases
     _exit(kExitOk);

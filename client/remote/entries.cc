@@ -153,11 +153,9 @@ Result<Attr> RemoteEntries::attributes(const Opened& file) const {
     return in_.call<Result<Attr>>(&Vfs::getattr, file.attr.ino, file.handle);
 }
 
-// One chunk at a time, so that a timeout means a lack of progress.
 Status RemoteEntries::copy(HandleId from, DataRange range, HandleId to, uint64_t to_offset) const {
     for (uint64_t done = 0; done < range.length;) {
-        const uint64_t at = to_offset + done;
-        const uint64_t wanted = std::min(range.length - done, kChunkSize - at % kChunkSize);
+        const uint64_t at = to_offset + done, wanted = range.length - done;
         LFS_ASSIGN(const uint64_t step,
                    in_.call<Result<uint64_t>>(
                        &Vfs::copy_file_range, from, range.offset + done, to, at, wanted));
@@ -175,6 +173,10 @@ Status RemoteEntries::finish_writing(HandleId file) const {
 
 Status RemoteEntries::sync(HandleId file) const {
     return in_.call<Status>(&Vfs::fsync, file, false);
+}
+
+void RemoteEntries::set_cache_limit(const std::function<uint64_t()>& bytes) const {
+    in_.loop.run_and_wait([&] { in_.vfs->parts().cache_budget().set_limit(bytes()); });
 }
 
 }  // namespace lumeofs::client

@@ -86,6 +86,9 @@ public:
     Status copy(HandleId from, DataRange range, HandleId to, uint64_t to_offset) const;
     Status sync(HandleId file) const;
     Status finish_writing(HandleId file) const;  // the same, after the last write
+    // Replaces ClientOptions::cache_limit. `bytes` runs on the connection's loop, so that of
+    // parallel calls none can apply an outdated value last.
+    void set_cache_limit(const std::function<uint64_t()>& bytes) const;
 
 private:
     template <typename Query>

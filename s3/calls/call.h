@@ -5,7 +5,7 @@
 
 #include "common/base/limits.h"
 #include "http/conditions.h"
-#include "s3/protocol/body.h"
+#include "s3/calls/hash_thread.h"
 #include "s3/protocol/range.h"
 #include "s3/protocol/xml.h"
 #include "s3/store/store.h"
@@ -22,8 +22,11 @@ struct Call {
     Body body;
     // The body goes to the writer if the route has opened one, and else to `document`.
     std::unique_ptr<store::ObjectWriter> writer = {};
+    std::unique_ptr<HashThread> hash_thread = {};
     std::string document = {};
     ContentSums sums = {};
+    // The handler of a slow route calls it after its checks. Later errors may get the status 200.
+    std::function<void()> accept = {};
 };
 
 Reply empty_reply(int status);

@@ -63,6 +63,7 @@ Result<Reply> upload_part_copy(Call& call) {
     if (range.length > kBodyBytesMax)
         return error(Code::entity_too_large, "a part is limited to 5 GiB");
     LFS_ASSIGN(const auto writer, call.store.put_part(upload_of(call), number, range.length));
+    call.accept();
     ContentHasher hasher(kind);
     LFS_TRY(read_range(*source, range, [&](std::string_view data) {
         hasher.add(data);
@@ -108,6 +109,7 @@ Result<Reply> complete_multipart_upload(Call& call) {
     LFS_ASSIGN(const std::vector<store::PartInfo> listed, parse_part_list(call.document));
     const auto describe = [&](const std::vector<store::PartInfo>& stored,
                               store::ObjectInfo* result) {
+        call.accept();
         return describe_completed(request, listed, stored, result);
     };
     LFS_ASSIGN(const store::ObjectInfo object,

@@ -112,6 +112,11 @@ Status check_supported(const Request& request, const Route& route) {
 
 }  // namespace
 
+bool Route::is_slow() const {
+    return handler == copy_object || handler == upload_part_copy ||
+           handler == complete_multipart_upload || handler == delete_objects;
+}
+
 Result<const Route*> find_route(const Request& request) {
     const bool copies = request.method == "PUT" && request.has_header("x-amz-copy-source");
     const char* path = request.bucket.empty() ? " /"

@@ -35,6 +35,8 @@ struct Route {
     std::string_view parameters, headers;
     Handler* handler;
     OpenWriter* open_writer = nullptr;
+
+    bool is_slow() const;  // its work can outlast a client's timeout
 };
 
 Result<const Route*> find_route(const Request& request);

@@ -76,6 +76,7 @@ Result<Reply> copy_object(Call& call) {
     LFS_ASSIGN(const store::Condition condition, write_condition(request));
     LFS_ASSIGN(const auto source, open_copy_source(call));
     LFS_ASSIGN(Fields headers, metadata_of_copy(request, source->info()));
+    call.accept();
     LFS_ASSIGN(const Checksum checksum, checksum_of_copy(request, *source));
     if (checksum.kind) headers.emplace_back(checksum.kind->header, checksum.value);
     LFS_ASSIGN(const store::ObjectInfo copy,
@@ -105,6 +106,7 @@ Result<Reply> delete_objects(Call& call) {
         return error(Code::malformed_xml,
                      fmt::format("expected 1 to {} objects, each with a key", kPageItemsMax));
     LFS_TRY(call.store.find_bucket(call.request.bucket));
+    call.accept();  // from here on, errors belong to single keys
 
     XmlWriter xml("DeleteResult");
     Status status;

@@ -94,17 +94,23 @@ Status Body::add(std::string_view input, const Sink& sink) {
         if (data.size() > size_ - received_)
             return error(Code::invalid_request, "the body is longer than announced");
         received_ += data.size();
-        hasher_.add(data);
-        if (sha256_) sha256_->add(data);
+        if (!is_hashing_deferred_) hash(data);
         return sink(data);
     };
     return chunks_ ? chunks_->add(input, accept) : accept(input);
+}
+
+void Body::hash(std::string_view data) {
+    hashed_ += data.size();
+    hasher_.add(data);
+    if (sha256_) sha256_->add(data);
 }
 
 Result<ContentSums> Body::finish() {
     if (received_ != size_)
         return error(Code::incomplete_body,
                      fmt::format("received {} of {} bytes", received_, size_));
+    LFS_ASSERT(hashed_ == size_);
     if (chunks_) {
         LFS_ASSIGN(std::string trailer, chunks_->finish());
         if (has_trailer_) expected_checksum_ = std::move(trailer);

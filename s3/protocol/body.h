@@ -42,6 +42,9 @@ public:
     // Before add(): computes this checksum even if the client sends none. `kind` may be null.
     Status require_checksum(const ChecksumKind* kind);
     Status add(std::string_view input, const Sink& sink);
+    // Before add(): the caller will pass all that the sink receives to hash(), before finish().
+    void defer_hashing() { is_hashing_deferred_ = true; }
+    void hash(std::string_view data);  // may run beside add()
     Result<ContentSums> finish();
 
 private:
@@ -49,7 +52,8 @@ private:
     Status set_encoding(const Request& request, const std::string& payload, const Signer& signer);
     Status set_size(const Request& request);
 
-    uint64_t size_ = 0, received_ = 0;
+    uint64_t size_ = 0, received_ = 0, hashed_ = 0;
+    bool is_hashing_deferred_ = false;
     std::optional<ChunkedDecoder> chunks_;
     bool has_trailer_ = false;
     ContentHasher hasher_{nullptr};

@@ -22,6 +22,8 @@ struct XmlElement {
 
 Result<XmlElement> parse_xml(std::string_view document, std::string_view root_name);
 
+inline constexpr std::string_view kXmlDeclaration = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
+
 // Element names must be literals. Values are arbitrary bytes, and always stay text.
 class XmlWriter {
 public:

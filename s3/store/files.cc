@@ -51,7 +51,28 @@ Result<std::unique_ptr<OpenFile>> OpenFile::adopt(const Connection& fs,
 
 Result<std::unique_ptr<OpenFile>> OpenFile::to_read(const Connection& fs, const FoundEntry& entry) {
     if (!entry.is_readable) return Errc::acces;
-    return adopt(fs, fs->open(entry.attr.ino));
+    LFS_ASSIGN(std::unique_ptr<OpenFile> file, adopt(fs, fs->open(entry.attr.ino)));
+    file->read_share_.emplace(fs);
+    return file;
+}
+
+// Each step has its own timeout. Only a chunk that may be shared must go in one step.
+Status OpenFile::copy_from(const OpenFile& source, client::DataRange range, uint64_t offset) const {
+    constexpr uint64_t kStepBytes = uint64_t{4} << 20;
+    g_write_budget.count(fs_, 1);
+    Status status;
+    for (uint64_t done = 0; done < range.length && status.is_ok();) {
+        const uint64_t from = range.offset + done, to = offset + done;
+        const bool may_share = from % kChunkSize == 0 && to % kChunkSize == 0;
+        const uint64_t step =
+            std::min(range.length - done, may_share ? kChunkSize : kStepBytes - to % kStepBytes);
+        status = entries(fs_).copy(source.file_.handle, {from, step}, file_.handle, to);
+        if (status.is_ok() && g_write_budget.unsynced_bytes_per_body() != UINT64_MAX)
+            status = sync();
+        done += step;
+    }
+    g_write_budget.count(fs_, -1);
+    return status;
 }
 
 Status OpenFile::check_unchanged(const client::Attr& version) const {
@@ -83,6 +104,7 @@ Status Body::append(View data) {
         data = data.subspan(count);
         if (!file_ || filled_ < piece_.size()) continue;
         piece_.precompute_checksums();
+        if (on_piece) on_piece(piece_);
         failure_ = file_->write(offset_, std::exchange(piece_, {}));
         unsynced_ += filled_;
         offset_ += std::exchange(filled_, 0);

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "client/remote/entries.h"
+#include "s3/store/read_share.h"
 
 namespace lumeofs::s3::store {
 
@@ -57,9 +58,7 @@ public:
     Status write(uint64_t offset, Buffer data) const {
         return fs_->write(file_.handle, offset, std::move(data));
     }
-    Status copy_from(const OpenFile& source, client::DataRange range, uint64_t offset) const {
-        return entries(fs_).copy(source.file_.handle, range, file_.handle, offset);
-    }
+    Status copy_from(const OpenFile& source, client::DataRange range, uint64_t offset) const;
     const Connection& connection() const { return fs_; }
     Status sync() const { return entries(fs_).sync(file_.handle); }
     Status finish_writing() const { return entries(fs_).finish_writing(file_.handle); }
@@ -69,6 +68,7 @@ public:
 private:
     const Connection fs_;
     const client::Opened file_;
+    std::optional<ReadShare> read_share_;
 };
 
 // A request's body on its way into `range` of a file. It holds at most 1 MiB.
@@ -83,6 +83,8 @@ public:
     // Makes the data durable, and returns the change that names it as a whole file.
     Result<EntryChange> finish();
     const OpenFile* file() const { return file_.get(); }
+
+    std::function<void(const Buffer&)> on_piece;  // if set, sees each write to the file
 
 private:
     std::unique_ptr<OpenFile> file_;

@@ -57,6 +57,9 @@ public:
         : path_(std::move(path)), condition_(std::move(condition)), body_(std::move(body)) {}
 
     Status append(View data) override { return body_.append(data); }
+    void observe(std::function<void(const Buffer&)> observer) override {
+        body_.on_piece = std::move(observer);
+    }
     Result<ObjectInfo> commit(const std::string& etag, const Headers& headers) override {
         LFS_ASSIGN(const EntryChange change, body_.finish());
         return path_.publish(change, {Label::Kind::object, etag, headers}, condition_);

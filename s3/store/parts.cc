@@ -44,6 +44,9 @@ public:
         has_used_slot_ = has_used_slot_ || is_failure(written.code());
         return written;
     }
+    void observe(std::function<void(const Buffer&)> observer) override {
+        body_.on_piece = std::move(observer);
+    }
     Result<ObjectInfo> commit(const std::string& etag, const Headers& headers) override {
         has_used_slot_ = true;
         LFS_ASSIGN(EntryChange change, body_.finish());

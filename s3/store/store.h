@@ -29,6 +29,9 @@ public:
     virtual ~ObjectWriter() = default;
     // Copies pieces of any size. It waits while the write buffers are full.
     virtual Status append(View data) = 0;
+    // From now on, `observer` gets the write buffers in order, each of up to 1 MiB.
+    // Requires: the size exceeds kInlineMax.
+    virtual void observe(std::function<void(const Buffer&)> observer) = 0;
     // Durable and atomic. Errc::inval unless exactly the announced size was appended.
     virtual Result<ObjectInfo> commit(const std::string& etag, const Headers& headers) = 0;
 };

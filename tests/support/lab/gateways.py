@@ -56,6 +56,12 @@ def response_on(connection: socket.socket, method: str = "GET") -> http.client.H
     return response
 
 
+def part_list(etags: Mapping[int, str]) -> bytes:
+    parts = "".join(f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>"
+                    for number, etag in sorted(etags.items()))
+    return f"<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>".encode()
+
+
 class Client(NamedTuple):
     port: int
     key: tuple[str, str]
@@ -93,6 +99,7 @@ class Client(NamedTuple):
             with response_on(connection, method) as response:
                 answer = Answer(response.status, response.headers, response.read())
         assert answer.status in expect, (method, path[:99], answer.status, answer.body[:400])
+        assert answer.status != 200 or not re.match(rb"<\?xml.*\s*<Error>", answer.body), answer
         return answer
 
     def start_upload(self, path: str, headers: Fields = None) -> str:
@@ -104,7 +111,4 @@ class Client(NamedTuple):
 
     def complete(self, path: str, upload: str, etags: Mapping[int, str], headers: Fields = None,
                  expect: Iterable[int] = (200,)) -> Answer:
-        parts = "".join(f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>"
-                        for number, etag in sorted(etags.items()))
-        document = f"<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>"
-        return self.call("POST", path, document.encode(), {"uploadId": upload}, headers, expect)
+        return self.call("POST", path, part_list(etags), {"uploadId": upload}, headers, expect)
