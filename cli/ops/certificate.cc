@@ -114,6 +114,11 @@ auth::CertificateTerms default_terms(bool is_for_this_host) {
     return installed ? auth::terms_of(*installed).value_or(usual) : usual;
 }
 
+bool write_authority(const auth::Certificate& authority) {
+    return write_whole_file(kAuthorityFile, authority.certificate) &&
+           lchmod(kAuthorityFile, 0644) == 0;
+}
+
 Result<Json> issue_for_host(Call& call) {
     const bool prints = call["print"].flag();
     const auth::CertificateTerms earlier = default_terms(!prints);
@@ -136,9 +141,15 @@ Result<Json> issue_for_host(Call& call) {
     names.erase(std::unique(names.begin(), names.end()), names.end());
     LFS_ASSIGN(const auth::Certificate made,
                auth::issue_certificate(authority, names, static_cast<int>(days)));
-    if (prints) return Json{{"message", trim(made.certificate + made.key)}};
-    if (!write_whole_file(kAuthorityFile, authority.certificate) ||
-        lchmod(kAuthorityFile, 0644) != 0)
+    if (prints) {
+        // If this host has a certificate, the file must keep verifying that one.
+        if (access(auth::kHostCertificateFile, F_OK) != 0 || access(kAuthorityFile, F_OK) != 0) {
+            if (!write_authority(authority))
+                fmt::print(stderr, "lumeofs: cannot write {} for clients\n", kAuthorityFile);
+        }
+        return Json{{"message", trim(made.certificate + made.key)}};
+    }
+    if (!write_authority(authority))
         return refuse_certificate(format("cannot write {}: run as root", kAuthorityFile));
     LFS_TRY(install_certificate(made.certificate + made.key));
     return Json{{"file", auth::kHostCertificateFile},
