@@ -520,7 +520,7 @@ void NamespaceService::add_volatile_parts(const RunningPtr& run) {
 
 // The answer keeps the session's knowledge of the inodes that it has changed up to date, as they
 // are *now*: entries of the same batch may have changed them once more. An inode that somebody else
-// is changing is not kept.
+// is changing is not kept. The quota room must include all growth that the mount sees committed.
 void NamespaceService::add_changes(const RunningPtr& run, bool read_leases) {
     LiveSession* session = leader_.sessions.active(run->session);
     if (!session || run->reply.code() != Errc::ok) return;
@@ -528,6 +528,7 @@ void NamespaceService::add_changes(const RunningPtr& run, bool read_leases) {
     if (!message) return;
     if (message->attr) {
         if (auto now = leader_.state.inode(InodeId{message->attr->ino})) {
+            if (message->quota) leader_.state.add_quota_rooms(InodeId{now->ino}, message);
             *message->attr = *now;
             if (read_leases) keep_changed(*session, *now, message);
         }

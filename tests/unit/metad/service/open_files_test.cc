@@ -25,6 +25,26 @@ wire::ReleaseT release_of(uint64_t ino) {
 
 }  // namespace
 
+TEST_CASE("a reply that shows later growth of its file takes it from the quota room") {
+    MetadBox box;
+    BoxClient client(box, 1);
+    box.fs.as = client.id;
+    const uint64_t ino = box.fs.file(kRoot, "f");
+    wire::SetXattrT quota;
+    quota.ino = kRoot;
+    quota.name = "lumeofs.quota.bytes";
+    quota.value = {'9', '0', '0'};
+    REQUIRE(box.fs.mutate(quota).errc == 0);
+    box.consensus.rest_of_batch = [&] { REQUIRE(box.fs.truncate(ino, 200).errc == 0); };
+    wire::SetAttrT chmod;
+    chmod.ino = ino;
+    chmod.valid = static_cast<uint32_t>(wire::SetAttrBits::mode);
+    const auto reply = box.wait<wire::MetaReply>(mutate(box, client, chmod));
+    REQUIRE((reply.attr && reply.quota));
+    CHECK(reply.attr->size == 200);
+    CHECK(reply.quota->bytes() == 700);
+}
+
 TEST_CASE("whoever opens a file with O_CREAT while another one unlinks it has it") {
     MetadBox box;
     BoxClient a(box, 1), b(box, 2);
