@@ -28,7 +28,8 @@ def peak_mount_mib(system: LumeoFS) -> float:
 def data_set_epochs(site: Site) -> Outcomes:
     """Shuffled passes over files of 6,000 bytes that fit into the page cache."""
     files, received = site.files or 22_000, {}
-    with site.cluster() as system:
+    # Any number of files gets the share of the default budget that each of 500,000 has.
+    with site.cluster(f"metadata_cache_mb={max(1, 256 * files // 500_000)}") as system:
         # The rig's disks are in memory, so a large set consists of clones of its first tree.
         trees = [system.mounts[0] / str(tree) for tree in range(math.ceil(files / 25_000))]
         first = make_tree(trees[0], files // len(trees), 500, lambda: 6000)
