@@ -81,7 +81,7 @@ struct Outage {
     }
     // Full pieces reach the chunkds, and nothing is committed.
     Opened unsynced(const std::string& name, uint64_t size) {
-        const Opened file = *away.create_in(dir, name);
+        Opened file = *away.create_in(dir, name);
         REQUIRE(away.fsync(file.handle).is_ok());
         REQUIRE(away.write(file.handle, 0, data_of_size(size)).is_ok());
         cluster.run_for(kSecond / 2);
