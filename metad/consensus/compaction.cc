@@ -36,8 +36,9 @@ void Compaction::start_if_long() {
 }
 
 void Compaction::cut(const SnapshotSenders* senders, std::optional<LogIndex> copied) {
-    // With orders that are not carried out there is more to come at once: let the batch end first.
-    if (!done_ || raft_.has_orders()) return;
+    // A snapshot is about to replace the log. Unapplied entries do not delay the cut: under load,
+    // there may always be some.
+    if (!done_ || raft_.must_install()) return;
     const Checkpoint done = *std::exchange(done_, std::nullopt);
     LogStore& log = *raft_.storage().log;
     LogIndex end = end_of_cut(done, senders);
