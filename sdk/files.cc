@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "common/base/copy_bytes.h"
 #include "sdk/paths.h"
 #include "sdk/work.h"
 
@@ -108,7 +109,7 @@ void read_on(
         size_t end = at;
         for (const Buffer& part : data.parts) {
             LFS_ASSERT(part.size() <= at + piece - end);
-            std::ranges::copy(part.view(), all.data() + end);
+            copy_bytes(part.view(), all.data() + end);
             end += part.size();
         }
         read_on(call, file, end < at + piece ? all.first(end) : all, offset, end);

@@ -2,6 +2,7 @@
 // The calls that read an object.
 #include <numeric>
 
+#include "common/base/copy_bytes.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
 #include "s3/calls/failure.h"
@@ -80,7 +81,7 @@ Reply with_length_only(Reply reply, uint64_t length) {
 
 Status read_into(store::ObjectReader& reader, ByteRange range, uint8_t* into) {
     return read_range(reader, range, [&into](std::string_view data) {
-        into = std::ranges::copy(as_view(data), into).out;
+        into = copy_bytes(as_view(data), into);
         return Status();
     });
 }

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "common/base/copy_bytes.h"
+
 namespace lumeofs::replication {
 namespace {
 
@@ -16,8 +18,7 @@ Result<NamedWrite> write_from(const wire::ChunkReplyT& reply, Buffer bytes) {
 
 NamedWrite concatenated(NamedWrite head, const NamedWrite& tail) {
     Buffer both = Buffer::allocate(head.data.size() + tail.data.size());
-    std::ranges::copy(tail.data.view(),
-                      std::ranges::copy(head.data.view(), both.mutable_data()).out);
+    copy_bytes(tail.data.view(), copy_bytes(head.data.view(), both.mutable_data()));
     head.data = std::move(both);
     head.checksums.insert(head.checksums.end(), tail.checksums.begin(), tail.checksums.end());
     head.lost.insert(head.lost.end(), tail.lost.begin(), tail.lost.end());

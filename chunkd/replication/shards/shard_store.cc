@@ -6,6 +6,7 @@
 #include "chunkd/replication/base/restore_hints.h"
 #include "chunkd/store/disk/sharing.h"
 #include "common/base/checksum.h"
+#include "common/base/copy_bytes.h"
 #include "common/wire/pieces.h"
 
 namespace lumeofs::replication {
@@ -47,7 +48,7 @@ store::BlockData filled_up(store::BlockData blocks, uint32_t count) {
     if (blocks.plain.size() == count) return blocks;
     Buffer bytes = Buffer::allocate(count * kBlockSize);
     std::memset(bytes.mutable_data(), 0, bytes.size());
-    std::ranges::copy(blocks.data.view(), bytes.mutable_data());
+    copy_bytes(blocks.data.view(), bytes.mutable_data());
     blocks.plain.resize(count, checksum(bytes.view().last(kBlockSize)));
     blocks.hole.resize(count, true);
     blocks.data = std::move(bytes);

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "common/base/copy_bytes.h"
+
 namespace lumeofs::store {
 
 std::vector<uint32_t> units_changed_in_part(const WriteRecord& record) {
@@ -60,7 +62,7 @@ BlockData with_whole_units(const BlockData& repair,
     whole.hole.clear();
     uint8_t* at = whole.data.mutable_data();
     for (const BlockData* part : {&head, &repair, &tail}) {
-        at = std::ranges::copy(part->data.view(), at).out;
+        at = copy_bytes(part->data.view(), at);
         whole.plain.insert(whole.plain.end(), part->plain.begin(), part->plain.end());
         whole.hole.insert(whole.hole.end(), part->hole.begin(), part->hole.end());
     }
