@@ -16,3 +16,5 @@ lumeo_cluster_test(full_metads 100 LONG faults tests/fault/full_metads)
 # Their workers and daemons keep all processors busy, and partial_partitions judges real time.
 set_tests_properties(kills_long power_long hosts partial_partitions full_metads
     PROPERTIES RUN_SERIAL ON)
+
+lumeo_test(site system LONG site SECONDS 3900 COMMAND tests/support/isolated 6000 tests/fault/site/run)

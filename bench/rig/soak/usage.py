@@ -12,11 +12,11 @@ Sample = dict[str, float]
 SPACE = ("chunks", "disks", "database", "raft-log")
 
 
-def resident_bytes(pid: int) -> int:
+def resident_bytes(pid: int, field: str = "VmRSS") -> int:
     """Includes the children: a mount's client is the child of its guard."""
-    own = int(Path(f"/proc/{pid}/status").read_text().split("VmRSS:")[1].split()[0]) << 10
+    own = int(Path(f"/proc/{pid}/status").read_text().split(f"{field}:")[1].split()[0]) << 10
     children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
-    return own + sum(resident_bytes(int(child)) for child in children)
+    return own + sum(resident_bytes(int(child), field) for child in children)
 
 
 def allocated_bytes(directory: Path) -> int:

@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The checks after the load has ended. Each takes the site, its users and its snapshots."""
+import os
+
+from bench.rig.soak.content import size_of
+from lab import ELECTION, sh, until
+from load import TRASH_SECONDS
+from machines import PATIENCE_SECONDS, query
+from resources import places_of
+from states import Mismatch, data_of
+
+
+def everything_survives_a_power_failure_of_all_hosts(site, users, snapshots):
+    """No cache and no running replica can now stand in for a write that was not synced."""
+    site.cut_power(site.machines)
+    site.restore_power(site.machines)
+    sh("lumeofs snapshot schedule /users --end", retry_on=ELECTION)
+    snapshots.update_list()
+    for machine in site.machines:  # each reads its own replicas
+        for user in users:
+            user.verify_tree(machine)
+            user.verify_bucket_listing(machine)
+        for name in snapshots.changes:
+            snapshots.verify(machine, name)
+    for user in users:
+        for name in user.model:
+            user.verify_file(site.pick(user.dice), name, through_s3=True)
+
+
+def the_trash_expires(*_):
+    until(lambda: not query("trash list")["items"], TRASH_SECONDS + PATIENCE_SECONDS)
+
+
+def cold_data_leaves_the_flash(_site, users, _snapshots):
+    def is_cold(user, name):
+        places = places_of(user, name)
+        assert all(place.endswith("hdd") for place in places), f"{user.name}/{name} has {places}"
+        return True
+
+    for user in users:
+        for name in user.model:
+            until(lambda: is_cold(user, name), PATIENCE_SECONDS)
+
+
+def quota_usage_is_exact(_site, users, _snapshots):
+    """The sessions of the failed hosts may still hold deleted files."""
+    def is_exact():
+        for session in query("client list")["items"]:
+            if session["state"] == "dormant":
+                sh(f"lumeofs client evict {session['id']}")
+        usage = {one["id"]: one["used_bytes"] for one in query("quota report")["items"]
+                 if one["kind"] == "user"}
+        for user in users:
+            size = sum(map(size_of, user.model.values()))
+            assert usage[user.uid] == size, f"{user.name} has {size} bytes, not {usage[user.uid]}"
+        return True
+
+    until(is_exact, PATIENCE_SECONDS)
+
+
+def the_cluster_is_healthy(site, *_):
+    site.check_processes()
+    until(lambda: site.status()["health"] == "healthy", PATIENCE_SECONDS)
+
+
+def planted_damage_is_found(site, users, snapshots):
+    user, (writer, reader, _) = users[0], site.machines
+    changed, removed = sorted(user.model, key=lambda name: -size_of(user.model[name]))[:2]
+    snapshots.update_list()
+    with open(user.home(writer) / changed, "r+b") as file:
+        file.seek(100)
+        file.write(bytes([data_of(user.model[changed])[100] ^ 1]))
+    os.unlink(user.home(writer) / removed)
+    os.mkdir(writer.root / ".snap/planted")
+    snapshots.update_list()
+    wrong, missing = f"{changed} differs at byte 100", f"{removed} is missing"
+    for check, *texts in [(lambda: user.verify_tree(reader), wrong, missing),
+                          (lambda: snapshots.verify(reader, "planted"), wrong, missing),
+                          (lambda: user.verify_file(reader, changed, through_s3=True), wrong),
+                          (lambda: user.verify_file(reader, removed, through_s3=True), missing),
+                          (lambda: user.verify_bucket_listing(reader), removed)]:
+        try:
+            check()
+        except Mismatch as mismatch:
+            assert all(text in str(mismatch) for text in texts), mismatch
+            print("as planted:", mismatch)
+        else:
+            raise AssertionError(f"not noticed: {texts}")
+
+
+ALL = [everything_survives_a_power_failure_of_all_hosts, the_trash_expires,
+       cold_data_leaves_the_flash, quota_usage_is_exact, the_cluster_is_healthy,
+       planted_damage_is_found]

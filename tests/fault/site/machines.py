@@ -1,0 +1,228 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The site's three hosts. Each has a metad, a chunkd with two disks, a mount and an S3 gateway."""
+import http.client
+import json
+import os
+import runpy
+import signal
+import ssl
+import time
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+import gateways
+from bench.rig.network import CLONE_NEWNET, Namespace
+from bench.rig.sandbox import LIBC, checked, opened
+from lab import BUILD, ELECTION, METAD_NOT_READY, TOP, sh, until
+
+Host = runpy.run_path(f"{TOP}/tests/fault/hosts")["Host"]
+
+PATIENCE_SECONDS = 300
+FENCED_SECONDS = 35  # after these, no request of a silent client can take effect
+DISK_MIB, S3_PORT = 2048, 9400
+# Caches and logs are small, so that they fill early.
+METAD_SETTINGS = {"raft_log_max_size": "1MiB", "database_cache_size": "2MiB"}
+CHUNKD_SETTINGS = {"wal_max_size": "64MiB", "read_cache_size": "2MiB", "gc_keep_percent": 1}
+MOUNT_OPTIONS = "allow_other,cache_mb=16,read_ahead_mb=8,dirty_mb=16,metadata_cache_mb=2"
+UNSYNCED = b"not synced"
+
+
+class Interrupted(Exception):
+    """A power failure has ended an operation, which may or may not have taken effect."""
+
+
+def query(command):
+    return json.loads(sh(f"lumeofs {command} --json", retry_on=ELECTION))
+
+
+class Part(Host):
+    """A process, a disk or both. All parts of a machine share its network and its host name."""
+
+    def __init__(self, site, role, number):
+        super().__init__(site, f"{role}{number}", role, number, f"10.77.0.{number}")
+        self.namespace, self.log = f"host{number}", f"/var/log/lumeofs/{self.name}.log"
+
+    def inside(self, *command):
+        return super().inside(f"--uts=/run/{self.namespace}", *command)
+
+    def configure(self, key_file, **settings):
+        Path(self.config).write_text(json.dumps({
+            "node_id": self.node, "address": self.address, "http_port": 0,
+            "auth": {"key_file": key_file}, **settings}))
+
+    def pids(self):
+        """A mount has two: its client's and its guard's."""
+        pid = self.pid()
+        return [*map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split()), pid]
+
+
+class HttpsClient(gateways.Client):
+    """Runs on its gateway's host, so that its connections end with that host."""
+
+    def __new__(cls, machine, key):
+        client = super().__new__(cls, S3_PORT, key)
+        client.machine = machine
+        return client
+
+    def connect(self):
+        with opened(Namespace.OWN) as own, opened(f"/run/netns/{self.machine.name}") as other:
+            checked(LIBC.setns(other, CLONE_NEWNET))
+            try:
+                connection = super().connect()
+            finally:
+                checked(LIBC.setns(own, CLONE_NEWNET))
+        return self.machine.site.tls.wrap_socket(connection, server_hostname="s3.test")
+
+
+class Machine:
+    def __init__(self, site, number):
+        self.site, self.number, self.name = site, number, f"host{number}"
+        self.metad, self.chunkd, self.hard_disk, self.mount, self.gateway = (
+            Part(site, role, number) for role in ("metad", "chunkd", "hdd", "mount", "s3-"))
+        self.gateway.port = S3_PORT
+        self.processes = [self.metad, self.chunkd, self.mount, self.gateway]
+        self.disks = [self.metad, self.chunkd, self.hard_disk]
+        self.etc, self.mount_point = f"/etc/lumeofs/{self.name}", Path(site.dir, f"mnt{number}")
+        self.root = self.mount_point / "users"
+        self.is_up, self.failures = False, 0
+        sh(f"""mkdir {self.mount_point}; touch /run/{self.name}
+               unshare --uts=/run/{self.name} hostname {self.name}""")
+        for disk in self.disks:
+            disk.make_disk(DISK_MIB)
+
+    def connect(self):
+        self.metad.make_link("switch")
+        # A host keeps its hardware address, which the others have cached.
+        sh(f"ip -n {self.name} link set eth0 address 02:00:00:00:00:0{self.number}")
+
+    def join(self):
+        token = until(lambda: sh("lumeofs token create --role chunkd")).split()[-1]
+        sh(f"""umask 077
+               lumeofs join {token} --node {self.chunkd.node} --etc {self.etc} \
+                   --address {self.chunkd.address} --data unused
+               lumeofs token create --name {self.name} --root >{self.etc}/mount.key
+               lumeofs token create --name s3-{self.name} --gateway >{self.etc}/gateway.key""")
+        self.chunkd.configure(f"{self.etc}/chunkd.key", master_address=self.site.metads,
+                              data_dir=[self.chunkd.data, self.hard_disk.data], **CHUNKD_SETTINGS)
+
+    def start_clients(self):
+        self.mount.launch("lumeofs-fuse", self.site.metads, self.mount_point, "-f", "-o",
+                          f"{MOUNT_OPTIONS},key_file={self.etc}/mount.key")
+        gateway = self.gateway.launch(
+            "lumeofs-s3", "--metads", self.site.metads, "--key", f"{self.etc}/gateway.key",
+            "--certificate", "/etc/lumeofs/s3.pem")
+        until(lambda: self.mount_point.is_mount() and self.gateway.listens(gateway),
+              PATIENCE_SECONDS)
+        self.is_up, self.mount_pids = True, self.mount.pids()
+
+    def remove_remains(self):
+        for part in self.processes:
+            part.end()
+        sh(f"""umount --internal-only --no-canonicalize --lazy {self.mount_point}
+               ip link delete {self.metad.name}; ip netns delete {self.name}""")
+        for disk in self.disks:
+            disk.unplug()
+
+    def start_servers_again(self):
+        for disk in self.disks:
+            disk.plug()
+        files = [Path(disk.disk, f"unsynced{self.failures}") for disk in self.disks]
+        # The kernel may have written one back by chance.
+        assert not all(file.exists() and file.read_bytes() == UNSYNCED for file in files), (
+            f"the disks of {self.name} have kept their unsynced writes")
+        self.connect()
+        self.metad.start()
+        self.chunkd.start()
+
+    @contextmanager
+    def in_use(self):
+        """Excuses an error only if this host has lost power, or if its gateway has given up
+        waiting for another one that has. Wrong data is never excused."""
+        failures, began = self.failures, time.monotonic()
+        if not self.is_up:
+            raise Interrupted
+        try:
+            yield
+        except (OSError, http.client.HTTPException, AssertionError) as error:
+            timed_out = ("ServiceUnavailable" in str(error)
+                         or isinstance(error, http.client.IncompleteRead))
+            if self.failures != failures or (
+                    timed_out and began < self.site.failed_at + FENCED_SECONDS):
+                raise Interrupted from error
+            raise
+
+
+class Site:
+    def __init__(self):
+        self.dir, self.bin, self.tag, self.failed_at = os.getcwd(), f"{BUILD}/bin", "", 0
+        sh("""chmod 755 .; mount -t tmpfs run /run; ip netns attach switch 1
+              ip link add bridge address 02:00:00:00:00:fe type bridge
+              ip address add 10.77.0.254/24 dev bridge; ip link set bridge up
+              lumeofs init --address 10.77.0.1 --data unused""")
+        self.machines = [Machine(self, number) for number in (1, 2, 3)]
+        peers = [{"node_id": one.number, "address": one.metad.address} for one in self.machines]
+        self.metads = os.environ["LUMEOFS_METADS"] = ",".join(peer["address"] for peer in peers)
+        for one in self.machines:
+            one.connect()
+            one.metad.configure("/etc/lumeofs/cluster.key", data_dir=one.metad.data, peers=peers,
+                                **METAD_SETTINGS)
+            one.metad.start()
+        for one in self.machines:
+            one.join()
+            one.chunkd.start()
+        self.wait_until_stable()
+        sh("umask 077; lumeofs certificate --print --names s3.test >/etc/lumeofs/s3.pem")
+        self.tls = ssl.create_default_context(cafile="/etc/lumeofs/https-ca.crt")
+        for one in self.machines:
+            for disk, name in (one.chunkd, "ssd"), (one.hard_disk, "hdd"):
+                sh(f"lumeofs disk class {one.chunkd.node} {disk.data} {name}", retry_on=ELECTION)
+            one.start_clients()
+
+    def pick(self, dice, preferred=None, avoided=None):
+        running = [one for one in self.machines if one.is_up and one is not avoided]
+        return preferred if preferred in running else dice.choice(running)
+
+    def cut_power(self, victims):
+        """The processes freeze and the links go first, so that others see no error or reset."""
+        self.check_processes()
+        self.failed_at = time.monotonic()
+        pids = [pid for one in victims for part in one.processes for pid in part.pids()]
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
+        for one in victims:
+            one.is_up, one.failures = False, one.failures + 1
+            sh(f"ip link set {one.metad.name} down")
+            for disk in one.disks:
+                Path(disk.disk, f"unsynced{one.failures}").write_bytes(UNSYNCED)
+                disk.lose_power()
+        for pid in reversed(pids):  # a guard before its client, which it would restart
+            with suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+        for one in victims:
+            one.remove_remains()
+
+    def restore_power(self, victims):
+        for one in victims:
+            one.start_servers_again()
+        for one in victims:
+            one.start_clients()
+        self.wait_until_stable()
+
+    def check_processes(self):
+        for one in self.machines:
+            for part in one.processes if one.is_up else []:
+                assert part.pid(), f"{part.name} has exited:\n" + sh(f"tail {part.log}")
+            assert not one.is_up or one.mount.pids() == one.mount_pids, (
+                f"the client of {one.name} has crashed:\n" + sh(f"tail {one.mount.log}"))
+
+    @staticmethod
+    def status():
+        return query("api GET /cluster/status")
+
+    def wait_until_stable(self):
+        until(lambda: (now := self.status())["stable"] and now["chunkds"]["online"] == 3,
+              PATIENCE_SECONDS)
+
+    def make_leader(self, machine):
+        if self.status()["raft"]["leader"] != machine.number:
+            sh(f"lumeofs raft transfer master-{machine.number}", retry_on=METAD_NOT_READY)

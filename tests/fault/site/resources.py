@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Samples memory, space and the placement of data, and judges their growth."""
+import os
+import random
+import shutil
+from collections import Counter
+from contextlib import suppress
+from pathlib import Path
+from statistics import fmean
+
+from bench.rig.payload import MIB
+from bench.rig.soak.growth import excess_growth
+from bench.rig.soak.run import MEMORY_TOLERANCE, SPACE_TOLERANCE
+from bench.rig.soak.usage import allocated_bytes, resident_bytes
+from machines import query
+
+DISK_TOLERANCE = 0.25  # one step: a chunkd allocates 64 MiB at a time, from 264 MiB on
+PLACES = ["replicas on ssd", "replicas on hdd", "shards on hdd"]
+
+
+def processor_seconds():
+    """Of all processes of the lab, and of those that they have reaped."""
+    ticks = 0
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        with suppress(FileNotFoundError, ProcessLookupError):
+            fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")")[-1].split()
+            ticks += sum(map(int, fields[11:15]))
+    return ticks / os.sysconf("SC_CLK_TCK")
+
+
+def places_of(user, name):
+    places = set()
+    for chunk in query(f"file info /users/{user.name}/{name}")["chunks"]:
+        for replica in chunk["replicas"]:
+            kind = "shards" if replica["role"] in ("data", "parity") else "replicas"
+            places.add(f"{kind} on {replica['class']}")
+    return places
+
+
+class Resources:
+    """Memory is that of the host which keeps its power, because a restart would hide a leak."""
+
+    def __init__(self, site, survivor, users):
+        self.site, self.survivor, self.users = site, survivor, users
+        self.dice, self.counts = random.Random(random.getrandbits(64)), Counter()
+        self.samples, self.printed = [], 0
+
+    def sample(self):
+        machines = self.site.machines
+        # The kernel of a busy machine drops the pages of the program files.
+        used = {part.name: resident_bytes(part.pid(), "RssAnon")
+                for part in self.survivor.processes}
+        used["chunks"] = sum(node.get("used_bytes", 0) for node in query("nodes")["items"])
+        used["ssd"] = sum(shutil.disk_usage(one.chunkd.disk).used for one in machines)
+        used["hdd"] = sum(shutil.disk_usage(one.hard_disk.disk).used for one in machines)
+        for name, directory in ("database", "state"), ("raft-log", "raft"):
+            used[name] = max(allocated_bytes(Path(one.metad.data, directory)) for one in machines)
+        used["quotas"] = sum(one["used_bytes"] for one in query("quota report")["items"]
+                             if one["kind"] == "user")
+        self.samples.append({name: size / MIB for name, size in used.items()})
+        for user in self.users:
+            self._sample_placement(user)
+
+    def _sample_placement(self, user):
+        for name in self.dice.sample(list(model := user.model), min(len(model), 1)):
+            try:
+                self.counts.update(f"files seen with {place}" for place in places_of(user, name))
+            except AssertionError:
+                if not user.pending and user.model is model:  # else it may just have been removed
+                    raise
+
+    def print_means(self, elapsed):
+        samples, is_first = self.samples[self.printed:], not self.printed
+        self.printed = len(self.samples)
+        if is_first:
+            print("minute", *(f"{name:>8}" for name in samples[0]), " (mean MiB)")
+        means = (fmean(sample[name] for sample in samples) for name in samples[0])
+        print(f"{elapsed / 60:6.1f}", *(f"{mean:8.1f}" for mean in means), "",
+              *sorted({problem["code"] for problem in self.site.status()["problems"]}))
+
+    def growth(self):
+        tolerances = {part.name: MEMORY_TOLERANCE for part in self.survivor.processes}
+        tolerances.update(ssd=DISK_TOLERANCE, hdd=DISK_TOLERANCE)
+        for name in self.samples[0]:
+            tolerance = tolerances.get(name, SPACE_TOLERANCE)
+            if growth := excess_growth([sample[name] for sample in self.samples], tolerance):
+                yield f"{name} has not levelled off: {growth}"
