@@ -41,6 +41,7 @@ public:
     Status filled(size_t count, std::vector<Frame>* frames) override;
     bool is_open() const override { return stage_ == Stage::open; }
     const Hello& peer() const override { return peer_; }
+    Role own_role() const { return own_.role; }
     void push(Frame frame) override { writer_.push(std::move(frame)); }
     uint64_t waiting() const override;
     size_t gather(View (&out)[FrameWriter::kMaxPieces]) override;

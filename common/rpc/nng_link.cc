@@ -7,8 +7,10 @@
 #include <utility>
 
 #include "common/base/assert.h"
+#include "common/base/lifetime.h"
 #include "common/base/log.h"
 #include "common/base/words.h"
+#include "common/rpc/conversation.h"
 
 namespace lumeofs {
 namespace {
@@ -16,6 +18,16 @@ namespace {
 constexpr size_t kReadOnLoopMax = 64 * 1024;
 constexpr size_t kReadOnWorkerMin = 48 * 1024;  // below one large segment of TCP
 constexpr int kBulkCredit = 8;
+constexpr uint64_t kFramesBeforeBurst = 2;
+constexpr uint64_t kBurstBytesMax = 32 * 1024;
+
+bool links_chunkd_to_server(const Speaker& speaker) {
+    const auto* conversation = dynamic_cast<const Conversation*>(&speaker);
+    if (conversation == nullptr) return false;
+    Role one = conversation->own_role(), other = speaker.peer().role;
+    if (one != Role::chunkd) std::swap(one, other);
+    return one == Role::chunkd && (other == Role::chunkd || other == Role::metad);
+}
 
 class NngLink final : public Link {
 public:
@@ -128,6 +140,7 @@ void NngConnection::on_received(int rv, size_t count) {
 void NngConnection::deliver(Reception got) {
     const Status& status = got.status;
     received_ += got.bytes;
+    frames_since_reception_ = 0;
     // The listener's check may have ended the transport.
     if (state_ == State::hello && (status.is_ok() || speaker_->is_open())) go_on_with_hello();
     for (Frame& frame : got.frames) {
@@ -162,6 +175,7 @@ void NngConnection::go_on_with_hello() {
 
 void NngConnection::opened() {
     state_ = State::open;
+    sends_bursts_ = links_chunkd_to_server(*speaker_);
     hub_->doorway.leave(handshake_.number);
     if (handshake_.dialler) hub_->refusals.erase(handshake_.peer_address);
     watch_socket();
@@ -290,13 +304,26 @@ bool NngConnection::send(Frame frame) {
     const bool queued = waiting() > 0;
     speaker_->push(std::move(frame));
     if (!hub_->held) {
-        speak();
+        if (!joins_burst()) speak();
     } else if (!queued) {
         hub_->after_hold.push_back([self = shared_from_this()] {
             if (self->state_ == State::open) self->speak();
         });
     }
     return true;
+}
+
+bool NngConnection::joins_burst() {
+    if (!sends_bursts_ || ++frames_since_reception_ <= kFramesBeforeBurst ||
+        waiting() >= kBurstBytesMax)
+        return false;
+    if (!std::exchange(has_burst_, true))
+        hub_->loop.post(guarded_by(weak_from_this(), [this] { send_burst(); }));
+    return true;
+}
+
+void NngConnection::send_burst() {
+    if (std::exchange(has_burst_, false) && state_ == State::open) speak();
 }
 
 void NngConnection::set_events(LinkEvents events) {
@@ -323,11 +350,14 @@ void NngConnection::close_socket() {
 
 void NngConnection::abandon() {
     events_.reset();
-    if (!hub_->gone()) shut();
+    if (hub_->gone()) return;
+    send_burst();
+    shut();
 }
 
 void NngConnection::close() {
     if (state_ != State::open) return;
+    send_burst();
     state_ = State::closing;
     nng_stream_close(stream_.get());
     fail_later(Status(Errc::disconnected, "closed here"));

@@ -8,6 +8,9 @@
 // frames pushed meanwhile leave with the next. A peer that takes nothing for kSendStall is taken
 // for dead. doorway.h bounds those that have not logged in.
 //
+// Between a chunkd and another server, a burst of small frames shares one system call: only the
+// first two after a reception leave at once, and the rest follow the tasks that are already queued.
+//
 // Small messages stay on the loop, because a hand-off would cost more than they do. For bulk data
 // the loop lends one direction of the socket and the speaker to a worker (Loop::offload), and does
 // not touch it until that job is done. single-thread: the loop, except for those jobs.
@@ -68,6 +71,8 @@ private:
     void receive_on_worker(Reception begun);
     void deliver(Reception got);
     void speak();
+    bool joins_burst();
+    void send_burst();
     void send_on_worker();
     void send_when_possible();
     void close_socket();
@@ -91,6 +96,9 @@ private:
     std::vector<Frame> queued_;  // meanwhile
     uint64_t backlog_ = 0;       // meanwhile: with those
     int bulk_credit_ = 0;        // small reads until no more bulk data is expected
+    uint64_t frames_since_reception_ = 0;
+    bool sends_bursts_ = false;
+    bool has_burst_ = false;  // send_burst() is posted
     bool paused_ = false;
     bool reads_later_ = false;  // when it is not paused any more
     NngAio receive_;

@@ -11,6 +11,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <future>
 #include <vector>
 
 #include "common/base/prng.h"
@@ -108,6 +109,40 @@ TEST_CASE("garbage after a good hello ends the connection") {
         CHECK(gone.reaches(++expected));
     }
     check_alive(pair);
+    pair.end();
+}
+
+TEST_CASE("a burst between servers leaves together, also if the link is closed behind it") {
+    Role role = Role::chunkd;
+    bool closes = false;
+    SUBCASE("a chunkd") {}
+    SUBCASE("a chunkd whose link is closed") { closes = true; }
+    SUBCASE("a client gets each frame at once") { role = Role::client; }
+    Pair pair(Kind::nng);
+    RawClient* listener = nullptr;
+    std::promise<bool> left_early;
+    RpcServerEvents events;
+    events.on_request = [&](RpcPeer& peer, const RpcRequest&) {
+        for (uint16_t method = 1; method <= 5; ++method) peer.push(method, {});
+        listener->hear(2 * kFrameHeaderBytes);
+        left_early.set_value(listener->has_something());
+        if (closes) peer.close();
+    };
+    pair.serve(std::move(events));
+    RawClient raw(pair.listening);
+    listener = &raw;
+    CHECK(raw.introduce(hello_of(role)).refusal == Errc::ok);
+    Frame frame;
+    frame.kind = FrameKind::request;
+    frame.request_id = 1;
+    const auto request = encode_frame_header(frame);
+    raw.say({request.data(), request.size()});
+    CHECK(left_early.get_future().get() == (role == Role::client));
+    for (uint16_t method = 3; method <= 5; ++method) {
+        const auto header = decode_frame_header(raw.hear(kFrameHeaderBytes));
+        REQUIRE(header.is_ok());
+        CHECK(header->frame.method == method);
+    }
     pair.end();
 }
 
