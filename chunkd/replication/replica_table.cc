@@ -8,6 +8,7 @@ namespace lumeofs::replication {
 namespace {
 
 constexpr Nanos kTick = kCommitPointDelay / 2;
+constexpr Nanos kJoinerTick = kJoinerPatience / 20;
 constexpr size_t kBackgroundPerTick = 64;
 
 }  // namespace
@@ -15,9 +16,11 @@ constexpr size_t kBackgroundPerTick = 64;
 void ReplicaTable::clear() {
     open_ = false;
     timer_.stop();
+    joiner_timer_.stop();
     const auto loaded = std::exchange(loaded_, {});
     auto replicas = std::exchange(replicas_, {});
     active_.clear();
+    resting_joiners_.clear();
     background_.clear();
     for (ChunkId chunk : loaded) replicas[chunk]->drop(Errc::shutting_down);
 }
@@ -113,9 +116,22 @@ void ReplicaTable::tick() {
     const Nanos now = host_.loop().now();
     for (ChunkId chunk : std::vector<ChunkId>(active_.begin(), active_.end())) {
         const Replica one = find(chunk);
-        if (!one || !one->tick(now)) active_.erase(chunk);
+        if (!one || !one->tick(now)) {
+            active_.erase(chunk);
+        } else if (one->role() == Role::joiner && one->requests().idle()) {
+            rest_joiner(chunk);
+        }
     }
     if (!active_.empty()) start_timer();
+}
+
+// A joiner only watches for a long silence of its primary, and repair makes hundreds at a time.
+void ReplicaTable::rest_joiner(ChunkId chunk) {
+    resting_joiners_.insert(active_.extract(chunk));
+    if (joiner_timer_.running()) return;
+    joiner_timer_.start(kJoinerTick, [this] {
+        for (const ChunkId joiner : std::exchange(resting_joiners_, {})) wake(joiner);
+    });
 }
 
 bool ReplicaTable::any_active(const std::function<bool(const ChunkReplica&)>& is) const {

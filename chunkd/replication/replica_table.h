@@ -48,6 +48,7 @@ public:
 private:
     void sweep();
     void tick();
+    void rest_joiner(ChunkId chunk);
     void settle(ChunkId chunk);
     void settle_some();
     void start_timer();
@@ -58,10 +59,12 @@ private:
     std::unordered_map<ChunkId, Replica> replicas_;  // looked up only; never walked in its order
     std::set<ChunkId> loaded_;                       // its keys, in an order that repeats
     std::set<ChunkId> active_;                       // get tick()
+    std::set<ChunkId> resting_joiners_;              // get it seldom
     std::set<ChunkId> background_;                   // to be loaded and settled
     RemovedChunks removed_;
     Nanos swept_at_ = 0;
     Timer timer_;
+    Timer joiner_timer_{host_.loop()};
 };
 
 }  // namespace lumeofs::replication

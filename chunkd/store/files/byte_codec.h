@@ -15,7 +15,9 @@ class ByteWriter {
 public:
     template <typename T>
     void put(T value) {
+        constexpr size_t kFirstCapacity = 256;  // most records need no second allocation
         const size_t at = out_.size();
+        if (at == 0) out_.reserve(kFirstCapacity);
         out_.resize(at + sizeof(T));
         put_le<T>(out_.data() + at, value);
     }
