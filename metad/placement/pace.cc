@@ -13,10 +13,18 @@ namespace {
 constexpr Nanos kStarvedAfter = 5 * kSecond;
 constexpr uint64_t kPlaceBytes = uint64_t{4} << 20;  // a primary has no more of a chunk in flight
 constexpr uint64_t kCopiesPerPlace = 32, kGentleCopiesPerPlace = 8;
-constexpr size_t kSmallCopiesMax = 1'024;  // in a volume: the leader checks each one every beat
+constexpr size_t kSmallCopiesMax = 1'024;  // in a volume: the leader checks each one in turn
 constexpr size_t kOverdraftCopies = 2;
 constexpr uint32_t kFailuresWithPriority = 3;
 constexpr size_t kFailuresRemembered = 65'536;
+
+bool is_local_move(const Pace::Copy& copy) {
+    return copy.from == copy.to && copy.purpose.kind == Purpose::conversion;
+}
+
+uint64_t& places_for(const Pace::Copy& copy, CopyBudget::Node& target) {
+    return is_local_move(copy) ? target.local_bytes : target.in_flight_bytes;
+}
 
 }  // namespace
 
@@ -42,8 +50,8 @@ void Pace::note_disks(NodeId id, Nanos p99, Nanos now) {
 
 bool Pace::uses(NodeId id, Nanos now) const {
     const auto node = nodes_.find(id);
-    return node != nodes_.end() &&
-           (node->second.in_flight_bytes > 0 || node->second.free_at > now - 2 * kBeat);
+    return node != nodes_.end() && (node->second.in_flight_bytes + node->second.local_bytes > 0 ||
+                                    node->second.free_at > now - 2 * kBeat);
 }
 
 void Pace::note_repair(Nanos now, ChunkId chunk) {
@@ -54,15 +62,18 @@ void Pace::note_repair(Nanos now, ChunkId chunk) {
 
 // For urgent repairs, which must not wait for the copies of other volumes.
 bool Pace::has_place(NodeId to) const {
-    const auto goes_there = [to](const auto& one) { return one.second.to == to; };
-    return has_place(to, 0) ||
-           (has_place(to, kOverdraftCopies) && std::ranges::none_of(copies_, goes_there));
+    const auto goes_there = [to](const auto& one) {
+        return one.second.to == to && !is_local_move(one.second);
+    };
+    const Copy copy{{}, to};
+    return has_place(copy, 0) ||
+           (has_place(copy, kOverdraftCopies) && std::ranges::none_of(copies_, goes_there));
 }
 
-bool Pace::has_place(NodeId to, size_t extra) const {
-    const auto node = nodes_.find(to);
+bool Pace::has_place(const Copy& copy, size_t extra) const {
+    const auto node = nodes_.find(copy.to);
     return node == nodes_.end() ||
-           node->second.in_flight_bytes <
+           places_for(copy, node->second) <
                (std::max<size_t>(at_once_ / node->second.metads, 1) + extra) * kPlaceBytes;
 }
 
@@ -85,7 +96,7 @@ bool Pace::allows(const Copy& copy, Nanos now) {
         const auto node = nodes_.find(id);
         return node == nodes_.end() || node->second.free_at <= now + overdraft;
     };
-    return has_place(copy.to, is_starved ? kOverdraftCopies : 0) && is_free(copy.from) &&
+    return has_place(copy, is_starved ? kOverdraftCopies : 0) && is_free(copy.from) &&
            is_free(copy.to);
 }
 
@@ -107,7 +118,7 @@ void Pace::begin(ChunkId chunk, Copy copy, Nanos now) {
     copy.from_debt = charge(copy.from, copy.bytes, now);
     copy.to_debt = charge(copy.to, copy.bytes, now);
     copy.in_flight_bytes = in_flight_bytes(copy);
-    nodes_[copy.to].in_flight_bytes += copy.in_flight_bytes;
+    places_for(copy, nodes_[copy.to]) += copy.in_flight_bytes;
     copies_.emplace(chunk, copy);
     const auto [tally, fresh] = tallies_.try_emplace(copy.purpose);
     if (fresh) tally->second.began = tally->second.moved = now;
@@ -143,7 +154,7 @@ void Pace::end(std::map<ChunkId, Copy>::iterator at, double unsent_share) {
     };
     nodes_[copy.from].free_at -= unused(copy.from_debt);
     nodes_[copy.to].free_at -= unused(copy.to_debt);
-    nodes_[copy.to].in_flight_bytes -= copy.in_flight_bytes;
+    places_for(copy, nodes_[copy.to]) -= copy.in_flight_bytes;
     copies_.erase(at);
 }
 

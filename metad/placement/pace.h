@@ -7,7 +7,8 @@
 // as slow for its clients as they were at rest goes at half the rate.
 //
 // A target also has a few places, which bound the bytes in flight. A large chunk takes a whole
-// place; up to 32 small ones share one.
+// place; up to 32 small ones share one. A move between the disks of one node pauses for users and
+// can last many seconds, so these have places of their own, and no repair waits for them.
 //
 // All volumes led by one metad share a CopyBudget. Each chunkd reports which metads are using it,
 // and these divide its rate and concurrency equally. A volume that others keep waiting may overdraw
@@ -38,6 +39,7 @@ struct CopyBudget {
         Nanos p99_at_rest = 0;
         bool strained = false;
         uint64_t in_flight_bytes = 0;  // of the copies on their way to it
+        uint64_t local_bytes = 0;      // likewise, of moves between its own disks
         size_t metads = 1;             // that share it, including this one
     };
 
@@ -97,7 +99,7 @@ public:
 private:
     using Node = CopyBudget::Node;
 
-    bool has_place(NodeId to, size_t extra) const;
+    bool has_place(const Copy& copy, size_t extra) const;
     uint64_t in_flight_bytes(const Copy& copy);
     Nanos charge(NodeId node, uint64_t bytes, Nanos now);
     void end(std::map<ChunkId, Copy>::iterator copy, double unsent_share);

@@ -42,6 +42,26 @@ TEST_CASE("another volume's copies block no urgent repair, and end with its lead
     CHECK(waiting.allows(copy, kHour));
 }
 
+TEST_CASE("moves between the disks of a node take no place from the repair of any volume") {
+    const auto budget = std::make_shared<CopyBudget>();
+    const NodeId node{2};
+    const Pace::Copy local{node, node, kChunkSize, {Purpose::conversion}};
+    const Pace::Copy repair{NodeId{1}, node, kChunkSize};
+    Pace moving(0, 8, budget), other(0, 8, budget);
+    moving.share_with(node, 1);
+    uint64_t id = 0;
+    while (id < 20 && moving.allows(local, kHour)) moving.begin(ChunkId{++id}, local, kHour);
+    CHECK(id == 4);
+    CHECK(moving.uses(node, kHour + kMinute));
+    CHECK(moving.has_place(node));
+    CHECK(moving.allows(repair, kHour));
+    while (id < 20 && other.allows(repair, kHour)) other.begin(ChunkId{++id}, repair, kHour);
+    CHECK(id == 8);
+    moving.finish(ChunkId{1}, kChunkSize, kHour);
+    CHECK(moving.allows(local, kHour));
+    CHECK(!other.allows(repair, kHour));
+}
+
 TEST_CASE("a repair that keeps failing loses its priority over moves") {
     Pace pace(0, 8);
     Nanos now = kHour;
