@@ -64,7 +64,7 @@ private:
     Statement blocks_;
     Statement replace_;
     Statement delete_;
-    RecentRows<MapRow> recent_;
+    RecentRows<MapRow, kRecentChunksMax> recent_;
 };
 
 // ChunkRow without `length`, which its owner's size gives.
@@ -138,7 +138,7 @@ private:
     Statement roles_of_node_;
     Statement put_node_;
     Statement delete_node_;
-    RecentRows<ChunkRow> recent_;
+    RecentRows<ChunkRow, kRecentChunksMax> recent_;
 };
 
 class GarbageTable {

@@ -10,7 +10,19 @@ static uint64_t holding_hash(ChunkId id, bool is_member) {
     return wire::RangeDigest::hash(is_member ? id.value : ~id.value);
 }
 
-void HoldingTable::change(NodeId node, ChunkId id, bool is_member, int64_t count) {
+void HoldingTable::add(NodeId node, ChunkId id, bool is_member) {
+    change(node, id, holding_hash(id, is_member), 1);
+}
+
+void HoldingTable::remove(NodeId node, ChunkId id, bool is_member) {
+    change(node, id, holding_hash(id, is_member), -1);
+}
+
+void HoldingTable::toggle_member(NodeId node, ChunkId id) {
+    change(node, id, holding_hash(id, true) ^ holding_hash(id, false), 0);
+}
+
+void HoldingTable::change(NodeId node, ChunkId id, uint64_t hash, int64_t count) {
     if (const auto last = built_to(); !node || (last && id > *last)) return;
     const uint64_t range = wire::range_of(id);
     // SQLite has no operator for exclusive or.
@@ -20,7 +32,7 @@ void HoldingTable::change(NodeId node, ChunkId id, bool is_member, int64_t count
         node,
         range,
         count,
-        holding_hash(id, is_member));
+        hash);
     if (count < 0)
         late_.change("DELETE FROM holding WHERE node=?1 AND ids=?2 AND copies=0", node, range);
 }

@@ -24,8 +24,9 @@ class HoldingTable {
 public:
     explicit HoldingTable(LateTables& late) : late_(late) {}
 
-    void add(NodeId node, ChunkId id, bool is_member = true) { change(node, id, is_member, 1); }
-    void remove(NodeId node, ChunkId id, bool is_member = true) { change(node, id, is_member, -1); }
+    void add(NodeId node, ChunkId id, bool is_member = true);
+    void remove(NodeId node, ChunkId id, bool is_member = true);
+    void toggle_member(NodeId node, ChunkId id);  // it keeps its copy
     // Of the IDs in (after, end]. Nothing unless these are whole ranges and the table is complete,
     // or if the node has more ranges there than a chunkd reports at once.
     std::optional<wire::RangeDigest> digest(NodeId node, ChunkId after, ChunkId end);
@@ -37,7 +38,7 @@ public:
     bool is_consistent();  // I39; reads everything
 
 private:
-    void change(NodeId node, ChunkId id, bool is_member, int64_t count);
+    void change(NodeId node, ChunkId id, uint64_t hash, int64_t count);
 
     LateTables& late_;
 };

@@ -99,7 +99,7 @@ private:
     Statement touch_;
     Statement take_;
     Statement delete_;
-    RecentRows<InodeRow> recent_;  // without their ACLs
+    RecentRows<InodeRow, kRecentChunksMax> recent_;  // without their ACLs
 };
 
 // Data of inline files and targets of symlinks. No row: no bytes.

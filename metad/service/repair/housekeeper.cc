@@ -15,6 +15,8 @@ namespace {
 constexpr uint32_t kRowsLookedAt = 500;  // in one turn of one duty
 constexpr uint32_t kChunksPerBeat = 64;
 constexpr uint32_t kChunksPerRound = 128;
+constexpr size_t kRefusalsPerPage = 16;
+constexpr size_t kCopiesCheckedPerBeat = 256;
 constexpr Nanos kRoundPause = 20 * kMillisecond;  // after a long round, for clients
 constexpr uint32_t kChunksPerStep = 200;          // their changes fit into one command
 constexpr Nanos kSoughtAt = 5 * kSecond;          // one node, by the primary of a lost chunk
@@ -212,6 +214,7 @@ std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
     if (urgent) copy.bytes = 0;
     const Nanos now = leader_.loop.now();
     leader_.pace.note_repair(now, row.id);
+    round_.fewest_members = std::min(round_.fewest_members, row.members.size());
     if (urgent ? !leader_.pace.has_place(target) : !leader_.pace.allows(copy, now)) {
         ++round_.refused;
         return std::nullopt;
@@ -246,6 +249,21 @@ std::optional<wire::ConfigChangeT> Housekeeper::without(NodeId offline,
     wire::ConfigChangeT change = change_of(row);
     std::erase(change.members, offline.value);
     return change;
+}
+
+// Naming the joiner with the removal saves one of a repair's three commands.
+void Housekeeper::add_replacement(ChunkRow row, wire::ConfigChangeT* removal) {
+    const size_t left = removal->members.size();
+    if (row.joiner || left >= row.members.size() || left >= row.wanted ||
+        left > round_.fewest_members || leader_.nodes.is_lost(row))
+        return;
+    for (const NodeId node : std::exchange(row.members, {})) {
+        if (std::ranges::count(removal->members, node.value) == 0) row.absent.push_back(node);
+    }
+    for (const uint64_t node : removal->members) {
+        if (!leader_.nodes.usable(row.members.emplace_back(node))) return;
+    }
+    if (const auto next = next_step(row)) removal->joiner = next->joiner;
 }
 
 // They get the next free place: their turn may be hours away.
@@ -287,15 +305,23 @@ void Housekeeper::replace_offline(std::vector<wire::ConfigChangeT>* changes) {
     for (NodeId id : offline) {
         OfflineScan& of = offline_scans_[id];
         if (of.is_replaced && !round_.is_beat) continue;
-        const auto page = of.scan.of_node(leader_.state, id, share, loaded);
+        const auto limit = of.is_dense ? std::min(share, kChunksPerRound) : share;
+        const auto page = of.scan.of_node(leader_.state, id, limit, loaded);
         if (page.is_loading) continue;
-        const size_t before = changes->size();
+        const size_t before = changes->size(), refused = round_.refused;
+        of.is_dense = false;
         round_.rows += page.rows.size();
         of.scan.advance_or_restart(page);
         for (const ChunkRow& row : page.rows) {
             of.found_member |= holds(row.members, id);
-            if (auto change = without(id, row, candidates)) changes->push_back(std::move(*change));
-            if (changes->size() - before < most) continue;
+            auto change = without(id, row, candidates);
+            if (!change) continue;
+            add_replacement(row, &*change);
+            changes->push_back(std::move(*change));
+            const bool lacks_places =
+                !round_.is_beat && round_.refused - refused >= kRefusalsPerPage;
+            if (changes->size() - before < most && !lacks_places) continue;
+            of.is_dense = true;
             of.scan.advance_to(row.id);
             break;
         }
@@ -381,7 +407,10 @@ void Housekeeper::repair_short(std::vector<wire::ConfigChangeT>* changes) {
     for (uint32_t members = 1; members < wanted && changes->size() < kChunksPerBeat; ++members) {
         const auto first =
             first_pages_[members].under_replicated(leader_.state, members, kChunksPerBeat, loaded);
-        if (first.is_loading) break;  // chunks with more replicas must not take their place
+        if (first.is_loading) {  // chunks with more replicas must not take their place
+            round_.fewest_members = std::min<size_t>(round_.fewest_members, members);
+            break;
+        }
         repair_page(first.rows, changes);
         if (first.ends_pass) continue;
         // Those may all have to wait for something; the others get their turn.
@@ -431,7 +460,11 @@ void Housekeeper::move() {
 
 void Housekeeper::forget_ended_copies() {
     const auto& copies = leader_.pace.under_way();
-    for (auto next = copies.begin(); next != copies.end();) forget_if_ended((next++)->first);
+    for (size_t left = std::min(copies.size(), kCopiesCheckedPerBeat); left > 0; --left) {
+        const auto next = copies.upper_bound(copies_cursor_);
+        copies_cursor_ = (next == copies.end() ? copies.begin() : next)->first;
+        forget_if_ended(copies_cursor_);
+    }
 }
 
 void Housekeeper::forget_if_ended(ChunkId chunk) {
@@ -460,7 +493,8 @@ void Housekeeper::carry_out(Changes changes) {
                 leader_.order_fill(*row);
             }
         }
-        start_due_round();
+        // This task has applied the log, and a round can take as long again.
+        if (round_due_) leader_.loop.post(leader_.guarded([this] { start_due_round(); }));
     };
     configs_.change(std::move(changes.list), std::move(changed));
 }

@@ -48,14 +48,16 @@ private:
     struct OfflineScan {
         ChunkScan scan;
         bool is_first_pass = true;
+        bool is_dense = false;      // the last page had more members than a round takes
         bool found_member = false;  // in this pass
         bool is_replaced = false;   // the last pass found none, so only beats continue the scan
     };
     struct Round {
         bool is_beat = false;
-        size_t begun = 0, refused = 0;  // copies, by the pace
-        bool has_more = false;          // the next round need not wait for a copy to end
-        size_t rows = 0;                // that the scans have read
+        size_t begun = 0, refused = 0;     // copies, by the pace
+        bool has_more = false;             // the next round need not wait for a copy to end
+        size_t rows = 0;                   // that the scans have read
+        size_t fewest_members = SIZE_MAX;  // of the chunks that have competed for a place
         std::vector<Candidate> candidates = {};
         bool is_held_back() const { return refused > begun; }
     };
@@ -76,6 +78,7 @@ private:
     std::optional<wire::ConfigChangeT> without(NodeId offline,
                                                const ChunkRow& row,
                                                const std::vector<Candidate>& candidates);
+    void add_replacement(ChunkRow row, wire::ConfigChangeT* removal);
     void forget_ended_copies();
     void forget_if_ended(ChunkId chunk);
     void carry_out(Changes changes);
@@ -93,7 +96,7 @@ private:
     Round round_;
     Timer pause_{leader_.loop};           // before the next round
     std::map<ChunkId, Search> searches_;  // of lost ones
-    ChunkId lost_cursor_;
+    ChunkId lost_cursor_, copies_cursor_;
     std::map<uint32_t, ChunkScan> repair_scans_;  // by the number of members
     std::map<uint32_t, ChunkScan> first_pages_;   // likewise, but they never advance
     std::map<NodeId, OfflineScan> offline_scans_;

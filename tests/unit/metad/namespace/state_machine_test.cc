@@ -161,6 +161,21 @@ TEST_CASE("nodes: one incarnation for each start, the same for a repeat [4]") {
     CHECK(fs.query(wire::GetNodesT()).nodes.size() == 1);
 }
 
+TEST_CASE("large commands end a transaction early, so that its commit stays short") {
+    Folder folder;
+    auto files = std::make_unique<PosixFileSystem>();
+    Machine a(on_file(folder, files.get()));
+    a.boot();
+    a.as = a.session();
+    const uint64_t ino = a.file(kRoot, "f");
+    const uint64_t written = a.sm->bytes_since_checkpoint();
+    uint32_t commands = 0;
+    for (; a.sm->bytes_since_checkpoint() == written; ++commands)
+        REQUIRE(a.allocate(ino, 16 * commands, 16).errc == 0);
+    CHECK(commands > 10);
+    CHECK(commands < 50);  // each changes at least 80 rows
+}
+
 TEST_CASE("commands share a transaction; what a crash loses of it is applied again alike [12]") {
     Folder folder;
     auto files = std::make_unique<PosixFileSystem>();

@@ -129,6 +129,24 @@ TEST_CASE("the small chunks of a dead node are repaired in batches, within one b
     CHECK(t.fs.sm->rows_read() - read < 2'000);  // the rounds end
 }
 
+TEST_CASE("one command removes a dead member and names its replacement") {
+    KeptHouse t;
+    t.register_node(14);
+    t.revive(14);
+    const std::vector chunks{t.chunk({11, 12, 13}), t.chunk({13, 11, 12})};
+    t.loop.run_for(2 * t.leader->settings.node_timeout);
+    t.lose(13);
+    const auto before = t.consensus.proposed;
+    t.joined();
+    t.loop.run_for(100 * kMillisecond);
+    CHECK(t.consensus.proposed == before + 1);
+    for (const ChunkId chunk : chunks) {
+        CHECK(!t.has(chunk, 13));
+        CHECK(t.fs.sm->chunk(chunk)->joiner == NodeId{14});
+    }
+    CHECK(t.leader->nodes.at(NodeId{11}).orders_of(wire::OrderKind::fill_joiner) == 2);
+}
+
 TEST_CASE("every chunkd that dies for good is replaced, not only the first") {
     KeptHouse t;
     for (uint64_t id : {14, 15, 16}) {
