@@ -12,7 +12,8 @@ target_link_libraries(scale_bench PRIVATE lumeo_metad_service ${TCMALLOC_LIBRARY
 add_executable(volumes_bench EXCLUDE_FROM_ALL volumes_bench.cc)
 target_link_libraries(volumes_bench PRIVATE lumeo_simcluster)
 add_executable(leader_scale EXCLUDE_FROM_ALL
-    leader_scale/fill.cc leader_scale/main.cc leader_scale/peers.cc leader_scale/site.cc)
+    leader_scale/fill.cc leader_scale/main.cc leader_scale/peers.cc leader_scale/site.cc
+    leader_scale/task_profile.cc)
 target_link_libraries(leader_scale PRIVATE lumeo_metad ${TCMALLOC_LIBRARY})
 set_target_properties(leader_scale PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
 lumeo_speaks_messages(leader_scale scale_bench volumes_bench)

@@ -36,16 +36,19 @@ public:
         print(name, value, is_first ? 0 : 1.5 * first->second);
     }
     void print_longest_task(Site& site, const std::string& phase) {
-        Nanos processor = 0, elapsed = 0;
+        TaskProfile longest;
+        Nanos elapsed = 0;
         site.loop.run_and_wait([&] {
             for (Site::Metad& one : site.metads) {
-                processor = std::max(processor, std::exchange(one.loop.longest_processor, 0));
+                const TaskProfile own = std::exchange(one.loop.longest, {});
+                if (own.processor > longest.processor) longest = own;
                 elapsed = std::max(elapsed, std::exchange(one.loop.longest_elapsed, 0));
             }
         });
         print(fmt::format("longest task, {}, ms ({:.1f} elapsed)", phase, in_ms(elapsed)),
-              in_ms(processor),
+              in_ms(longest.processor),
               50);
+        fmt::print("{}", longest.text());
     }
 
     bool has_miss = false;
@@ -241,6 +244,7 @@ int main(int argc, char** argv) {
         return lumeofs::kExitUsage;
     }
     lumeofs::metad::Db::tune_library();
+    lumeofs::leader_scale::TaskProfile::start_sampling();
     lumeofs::set_log_level(lumeofs::LogLevel::error);
     return lumeofs::leader_scale::run(argv[1], sizes);
 }

@@ -4,8 +4,8 @@
 #pragma once
 
 #include <algorithm>
-#include <ctime>
 
+#include "bench/leader_scale/task_profile.h"
 #include "common/env/real_loop.h"
 #include "common/env/side_threads.h"
 
@@ -27,22 +27,16 @@ public:
         return side_.start(std::move(work), timed(std::move(done)));
     }
 
-    Nanos processor = 0, longest_processor = 0, longest_elapsed = 0;
+    Nanos processor = 0, longest_elapsed = 0;
+    TaskProfile longest;  // by processor time
 
 private:
-    static Nanos thread_time() {
-        timespec time{};
-        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
-        return time.tv_sec * kSecond + time.tv_nsec;
-    }
     Task timed(Task task) {
         return [this, task = std::move(task)] {
-            const Nanos began = now(), before = thread_time();
-            task();
-            const Nanos used = thread_time() - before;
-            processor += used;
-            longest_processor = std::max(longest_processor, used);
-            longest_elapsed = std::max(longest_elapsed, now() - began);
+            TaskProfile profile = TaskProfile::run(task);
+            processor += profile.processor;
+            longest_elapsed = std::max(longest_elapsed, profile.elapsed);
+            if (profile.processor > longest.processor) longest = std::move(profile);
         };
     }
 
