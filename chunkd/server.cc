@@ -281,6 +281,7 @@ bool ChunkdServer::beaten(uint32_t group, const wire::HeartbeatReplyT& reply) {
         if (upkeep_) upkeep_->set_scrub_rate(config_.scrub_rate_mbps * kMegabyte);
     }
     if (format.has(Feature::disk_changes) && disks_) disks_->allow_changes();
+    if (format.has(Feature::storage_classes) && disks_) disks_->allow_displacement();
     if (planted_bug("volumes.one_lease_for_all"))
         for_each_tenant([&reply](Tenant& one) { one.metad().renew_lease(reply); });
     admission_->hear(reply.keys.get(), *server_);

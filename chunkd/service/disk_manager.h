@@ -43,6 +43,7 @@ public:
 
     DiskManager(Parts parts, DisksFile file);
     void allow_changes() { changes_allowed_ = true; }
+    void allow_displacement() { mover_.allow_displacement(); }
     // Moves wait for a registration, which names the disks that were rolled back. Before it, they
     // would take outdated chunks out of doubt, and advance the log that reveals the rollback.
     void note_registered() { mover_.set_paused(false); }

@@ -7,6 +7,7 @@
 #include "chunkd/replication/shards/shard_store.h"
 #include "chunkd/service/identity.h"
 #include "chunkd/store/chunks/chunk.h"
+#include "chunkd/store/files/displaced_list.h"
 #include "chunkd/store/files/identity.h"
 #include "chunkd/store/files/index_log.h"
 #include "chunkd/store/files/wal.h"
@@ -145,6 +146,31 @@ void read_family_disk(const Files& fixture) {
         CHECK(*box.get(chunk, 0, kUnitBytes) == shared_unit());
         CHECK(*box.get(chunk, kUnitBytes, 3) == text("own"));
     }
+}
+
+// --- the list of displaced chunks ----------------------------------------------------------------
+
+constexpr ChunkId kOfVolume{(uint64_t{1} << 62) + 5};
+
+Files write_displaced() {
+    StoreFixture box(disk_options());
+    REQUIRE(box.disk.make_dirs("/disk").is_ok());
+    QueuedFiles files(box.disk, box.loop, "/disk", {[](const Status&) {}, [] {}, [] {}});
+    files.start();
+    DisplacedList list(files, "/disk");
+    for (const ChunkId chunk : {kOfVolume, kInIndex, kRemoved}) list.add(chunk);
+    list.remove({kRemoved});
+    box.loop.run_for(kSecond);
+    return {{"/disk/displaced", files_of(box.disk).at("/disk/displaced")}};
+}
+
+void read_displaced(const Files& fixture) {
+    StoreFixture box(disk_options());
+    put_files(box.disk, write_disk());
+    put_files(box.disk, fixture);
+    REQUIRE(box.open().is_ok());
+    for (const ChunkId chunk : {kInIndex, kOfVolume})
+        CHECK(box.store->take_displaced(group_of(chunk), 9) == std::vector{chunk});
 }
 
 // --- its records, one by one ---------------------------------------------------------------------
@@ -380,6 +406,11 @@ const Format kChunkdFamilies = {"chunkd_families",
                                 write_family_disk,
                                 read_family_disk,
                                 false};
+const Format kChunkdDisplaced = {"chunkd_displaced",
+                                 DisplacedList::kRevision,
+                                 "DisplacedList::kRevision (chunkd/store/files/displaced_list.h)",
+                                 write_displaced,
+                                 read_displaced};
 const Format kShards = {"shards",
                         1,
                         "kShardRevision (chunkd/replication/shards/shard_store.cc)",

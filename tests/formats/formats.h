@@ -40,6 +40,7 @@ extern const Format kBackup;
 extern const Format kChunkdIdentity;
 extern const Format kChunkdDisk;
 extern const Format kChunkdFamilies;
+extern const Format kChunkdDisplaced;
 extern const Format kChunkdRecords;
 extern const Format kShards;
 

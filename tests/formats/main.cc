@@ -31,6 +31,7 @@ const Format* const kFormats[] = {&kWire,
                                   &kChunkdIdentity,
                                   &kChunkdDisk,
                                   &kChunkdFamilies,
+                                  &kChunkdDisplaced,
                                   &kChunkdRecords,
                                   &kShards};
 

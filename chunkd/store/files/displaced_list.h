@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // DisplacedList: the chunks that came to this disk from a full one, until their leader has queued
-// them. DIR/displaced has one decimal ID per line, and is replaced whole.
+// them. DIR/displaced has one decimal ID per line, and is replaced whole. It exists only from
+// cluster format 3 on. It stores no revision, so another layout needs another file name.
 //
 // A chunk is added before its move starts. The disk's queue keeps that order, so the entry is
 // durable before the copy is. A needless entry costs one check. single-thread: the chunkd loop.
@@ -16,6 +17,8 @@ namespace lumeofs::store {
 
 class DisplacedList {
 public:
+    static constexpr uint64_t kRevision = 1;
+
     DisplacedList(QueuedFiles& files, const std::string& dir)
         : files_(files), path_(dir + "/displaced") {}
 

@@ -24,7 +24,8 @@ public:
     bool displaces(Disk& disk, const Access& access, const Task& retry);
     bool is_source(const Disk& disk) const;
 
-    // Both as in Mover, which sets them.
+    // All as in Mover, which sets them.
+    bool may_displace = false;
     bool paused = true;
     Task rolled_back;
 

@@ -49,6 +49,42 @@ struct OldImage : Format1, Image {
     }
 };
 
+TEST_CASE("no chunk is displaced or listed while the cluster can return to format 2") {
+    const Format1 restores_release;
+    simulated_release().newest_format = 2;
+    Cluster c({.metads = 1, .chunkds = 3, .clients = 0, .alike = true, .with_flash = 3}, 2);
+    c.run_for(3 * kSecond);
+    const auto& server = c.servers().chunkd(0);
+    store::ChunkStore& chunks = *server.chunkd->store();
+    store::WriteRecord create;
+    create.kind = store::RecordKind::create;
+    create.chunk = ChunkId{1'000'000};
+    create.name.epoch = Epoch{1};
+    create.storage_class = kSsd;
+    REQUIRE(chunks.write(create, {}, {}, nullptr).is_ok());
+    server.disk->model("/flash").capacity = 1;
+    const auto grow = [&] {
+        c.run_for(3 * kSecond);
+        const Task prepare = [&] {
+            chunks.prepare({create.chunk, 0, kChunkSize, store::Access::Use::write}, prepare);
+        };
+        prepare();
+        c.run_for(5 * kSecond);
+    };
+    const auto has_list = [&] {
+        return std::ranges::any_of(server.disk->files(),
+                                   [](const auto& path) { return path.ends_with("/displaced"); });
+    };
+    grow();
+    CHECK(chunks.class_of(create.chunk) == kSsd);
+    CHECK(!has_list());
+    simulated_release().newest_format = kNewestFormat;
+    REQUIRE(c.admin({"POST", "/upgrade/finish"}).is_ok());
+    grow();
+    CHECK(chunks.class_of(create.chunk) == kHdd);
+    CHECK(has_list());
+}
+
 TEST_CASE_FIXTURE(Format1, "format 2 stores neither the pending mark nor a change count") {
     simulated_release().newest_format = 2;
     Cluster cluster;
