@@ -237,6 +237,28 @@ TEST_CASE_FIXTURE(WriterSite, "writers: a file whose lease ends without a fence 
     CHECK(reports("/job/result"));
 }
 
+TEST_CASE_FIXTURE(WriterSite, "writers: the scan for incomplete files takes 1% of the loop") {
+    const InodeId ino = publish_without_data();
+    const InodeId newer = make_directory(kRootInode, "newer");
+    for (int i = 0; i < 1'100; ++i) close_new_file(newer, std::to_string(i), 0);
+    run_for(5 * kBeat);
+    // Each of the five pages before that file now takes about 8 ms.
+    servers().metad(0).step_cost = 3 * kMillisecond / 4;
+    SUBCASE("in a pass") {
+        forget_lease(first_session()["session"].number(), ino);
+        run_for(3 * kSecond);
+        CHECK_FALSE(reports("/job/result"));
+        run_for(5 * kSecond);
+    }
+    SUBCASE("except for the newest inodes after a fence") {
+        const uint64_t fence = leading().state().last_fence();
+        partition();
+        REQUIRE(run_until([&] { return leading().state().last_fence() != fence; }));
+        run_for(2 * kSecond);
+    }
+    CHECK(reports("/job/result"));
+}
+
 TEST_CASE_FIXTURE(WriterSite, "writers: a loss in a crash is reported for one hour in all") {
     amend_renewal = [](wire::RenewT& renewal) { renewal.lost_in_crash = 3; };
     run_for(3 * kBeat);
