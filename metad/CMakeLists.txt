@@ -2,7 +2,7 @@
 lumeo_room(raft metad/raft LINKS lumeo_base)
 lumeo_room(placement metad/placement LINKS lumeo_base)
 lumeo_room(namespace metad/namespace UNITS 2 LAYERS records tables sqlite
-    LINKS lumeo_base lumeo_wire lumeo_admin PkgConfig::SQLITE3)
+    LINKS lumeo_base lumeo_wire lumeo_admin lumeo_placement PkgConfig::SQLITE3)
 lumeo_room(consensus metad/consensus LINKS lumeo_raft lumeo_env lumeo_wire lumeo_rpc)
 lumeo_room(metad_service metad/service UNITS 4 LAYERS repair sessions chunks leader
     LINKS lumeo_consensus lumeo_namespace lumeo_placement lumeo_rpc)

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "metad/namespace/crowding_index.h"
 #include "metad/namespace/ops/op.h"
 #include "metad/namespace/replies.h"
 
@@ -161,11 +162,13 @@ CommandStart begin_noting(Tables& t) {
     t.due.notes.chunks.clear();
     t.due.notes.inodes.clear();
     t.due.notes.resized.clear();
+    t.due.notes.placed.clear();
     return {t.state.cluster, t.late.exist()};
 }
 
 void queue_noted(Tables& t, const CommandStart& start) {
     if (!t.late.exist()) return;
+    update_crowding(t);
     if (!start.has_queue) return walk_older_chunks(t, {});
     const bool has_policies = t.rules.has_policies();
     if (has_policies && (t.state.cluster.default_replicas != start.cluster.default_replicas ||
@@ -212,6 +215,7 @@ wire::MetaReplyT update_due(Tables& t, const wire::ApplyDueT& op) {
         t.due.set_layout(NodeId{one.node()}, one.layout());
     if (op.walk) {
         walk_trees(t);
+        walk_crowding(t);
         if (const auto node = t.due.node_walk()) walk_node(t, node->first, node->second);
         if (const auto counted = t.tally.counted_to()) walk_older_chunks(t, *counted);
     }
@@ -228,10 +232,16 @@ bool DueReads::has_due_queue() {
 }
 bool DueReads::has_tree_walks() { return tables().due.newest_walk().has_value(); }
 bool DueReads::can_walk() {
-    return has_tree_walks() || tables().due.node_walk() || tables().tally.counted_to();
+    return has_tree_walks() || tables().due.node_walk() || tables().tally.counted_to() ||
+           crowding().walked_to;
 }
 std::map<NodeId, uint64_t> DueReads::class_layouts() { return tables().due.layouts(); }
 std::optional<size_t> DueReads::fewest_copies_wanted() { return tables().tally.fewest(); }
+size_t DueReads::most_copies_wanted() { return tables().tally.most(); }
+CrowdingSummary DueReads::crowding() { return tables().crowding.summary(); }
+std::vector<ChunkId> DueReads::spreadable_chunks(ChunkId after, uint32_t limit) {
+    return tables().crowding.spreadable(after, limit);
+}
 
 std::optional<DueReads::FormerFile> DueReads::former_file(InodeId ino) {
     Tables& t = tables();

@@ -45,6 +45,9 @@ public:
     std::map<NodeId, uint64_t> class_layouts();
     // That any chunk is to have. Nothing until the chunks of an older format are counted.
     std::optional<size_t> fewest_copies_wanted();
+    size_t most_copies_wanted();  // valid if the former is
+    CrowdingSummary crowding();
+    std::vector<ChunkId> spreadable_chunks(ChunkId after, uint32_t limit);
     // Of a file that only the trash or a snapshot has, by its nearest remaining directory.
     std::optional<FormerFile> former_file(InodeId ino);
 

@@ -6,6 +6,7 @@
 
 #include <map>
 
+#include "metad/namespace/crowding_index.h"
 #include "metad/namespace/tables/tables.h"
 
 namespace lumeofs::metad {
@@ -195,6 +196,9 @@ constexpr Rule kLateRules[] = {
      " FROM chunk UNION ALL SELECT length(nodes)/8-k+1, -1 FROM stripe WHERE blocks<>0)"
      " WHERE copies>0 AND 0 NOT IN (SELECT copies FROM copy_tally) GROUP BY 1"
      " HAVING sum(chunks)<>0"},
+    {"I40: the counts of {} spreadable and {} exposed chunks are wrong",
+     "SELECT spreadable, exposed FROM crowding WHERE (spreadable, exposed)<>(SELECT"
+     " total(c.spreadable), total(c.exposed) FROM crowded_chunk c JOIN chunk k ON k.id=c.chunk)"},
     {"I23: young entry {} is not in the trash",
      "SELECT entry, 0 FROM young_trash WHERE entry NOT IN (SELECT entry FROM trash)"},
 };
@@ -277,7 +281,8 @@ void check_sums(Db& db, std::vector<std::string>* broken) {
 
 }  // namespace
 
-std::vector<std::string> broken_invariants(Db& db) {
+std::vector<std::string> broken_invariants(Tables& t) {
+    Db& db = t.db;
     std::vector<std::string> broken;
     // Helper tables in memory, so that no rule is quadratic. They are dropped again below, inside
     // the same read transaction; the replicated tables are not touched.
@@ -298,6 +303,8 @@ std::vector<std::string> broken_invariants(Db& db) {
     }
     if (LateTables late(db); !HoldingTable(late).is_consistent())
         broken.emplace_back("I39: the digests of the holdings differ from the chunks' nodes");
+    if (!is_crowding_indexed(t))
+        broken.emplace_back("I40: the index of crowded chunks differs from their holders");
     check_tree(db, &broken);
     check_sums(db, &broken);
     db.exec("DROP TABLE temp.links");

@@ -16,11 +16,11 @@
 #include <string>
 #include <vector>
 
-#include "metad/namespace/sqlite/db.h"
-
 namespace lumeofs::metad {
 
+struct Tables;
+
 // One sentence for each break, at most a few hundred.
-std::vector<std::string> broken_invariants(Db& db);
+std::vector<std::string> broken_invariants(Tables& t);
 
 }  // namespace lumeofs::metad

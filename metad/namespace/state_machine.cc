@@ -27,6 +27,9 @@ namespace {
 // bytes are uncopied, so no reset is possible then; all other checkpoints run on the writer.
 constexpr uint64_t kShortCopyBytes = uint64_t{2} << 20;
 constexpr int kMaxCopies = 10;
+// A commit writes all changed pages in one task. So many changed rows count as one more command,
+// which bounds a transaction of large commands to about 4,000 rows.
+constexpr uint64_t kRowsLikeCommand = 16;
 constexpr int kFirstWithSums = 11;  // revision
 static_assert(Db::kRevision == kDatabaseRevisionAtStart,
               "open_database() would end the way back: see docs/UPGRADE.md");
@@ -175,7 +178,9 @@ std::vector<Bytes> StateMachine::run_commands(LogIndex first, const std::vector<
     std::vector<Bytes> replies;
     replies.reserve(commands.size());
     for (size_t i = 0; i < commands.size() && !db_->failed(); ++i) {
+        const uint64_t before = db_->changes();
         replies.push_back(metad::apply(*tables_, LogIndex{first.value + i}, commands[i]));
+        uncommitted_ += (db_->changes() - before) / kRowsLikeCommand;
     }
     tables_->tree.carry_up();  // neither a commit nor a void read could undo it
     return replies;
@@ -408,7 +413,7 @@ void StateMachine::condemn(const Status& why) { db_->fail(why.code(), why.text()
 
 std::vector<std::string> StateMachine::check_invariants() {
     commit();
-    std::vector<std::string> broken = broken_invariants(*db_);
+    std::vector<std::string> broken = broken_invariants(*tables_);
     for (std::string& sentence : tables_->history.check()) broken.push_back(std::move(sentence));
     broken.insert(broken.end(), tables_->complaints.begin(), tables_->complaints.end());
     return broken;

@@ -9,6 +9,8 @@
 
 namespace lumeofs::metad {
 
+constexpr double kWorthwhileGap = 0.015;  // of the fuller node's load
+
 std::optional<NodeId> surplus_member(const std::vector<Holder>& members,
                                      size_t wanted,
                                      size_t least) {
@@ -71,6 +73,20 @@ bool Loads::is_even() const {
         const double off = excess(one.second);
         return std::abs(off) <= 0.025 * (one.second.held - off);
     });
+}
+
+bool Loads::has_gap_within_zone() const {
+    const bool relays = loads_.size() > kUnrestrictedServersMax;
+    for (const auto& [from, source] : loads_) {
+        const std::vector<NodeId> holders{from};
+        for (const auto& [to, target] : loads_) {
+            if (excess(source) - excess(target) > kWorthwhileGap * source.held &&
+                (relays || (excess(source) > 0 && excess(target) < 0)) &&
+                domains_.crowding(holders, to).first != 0)
+                return true;
+        }
+    }
+    return false;
 }
 
 uint64_t Loads::excess_bytes() const {
@@ -142,8 +158,8 @@ std::optional<Loads::Move> Loads::best_move(const std::vector<NodeId>& members,
             const double gap = excess(source->second) - excess(target);
             const bool is_direct = excess(source->second) > 0 && excess(target) < 0;
             // Data reaches a server only through its neighbors, which are then refilled in turn.
-            const bool is_relayed =
-                loads_.size() > kUnrestrictedServersMax && gap > 0.015 * source->second.held;
+            const bool is_relayed = loads_.size() > kUnrestrictedServersMax &&
+                                    gap > kWorthwhileGap * source->second.held;
             if (gap <= widest || !(is_direct || is_relayed)) continue;
             widest = gap;
             best = {from, to};

@@ -47,6 +47,8 @@ public:
     std::vector<NodeId> nodes() const;
     // No node is off its share by more than 2.5 %, so no two differ by more than 5 %.
     bool is_even() const;
+    // Some node could pass data to another in its zone, and their loads differ by over 1.5 %.
+    bool has_gap_within_zone() const;
     uint64_t excess_bytes() const;
     std::pair<double, double> least_and_most_used() const;  // 0 to 1
     // `from` is above its share by more than `to`, even after it has passed on so many bytes.

@@ -48,6 +48,12 @@ Crowding FailureDomains::crowding(const std::vector<NodeId>& holders,
     return shared;
 }
 
+size_t FailureDomains::most_in_one_zone(const std::vector<NodeId>& holders) const {
+    size_t most = 0;
+    for (const NodeId node : holders) most = std::max(most, crowding(holders, node).first + 1);
+    return most;
+}
+
 bool FailureDomains::matter() const {
     std::set<NodeId> zones, hosts;
     for (const auto& [node, where] : locations_) {
@@ -58,6 +64,8 @@ bool FailureDomains::matter() const {
     return is_uneven(zones.size()) || is_uneven(hosts.size());
 }
 
+// The choice of the move may be tuned. Whether there is one must not change without a new cluster
+// format, or metads of different releases would index different chunks.
 std::optional<std::pair<NodeId, NodeId>> FailureDomains::improvement(
     const std::vector<NodeId>& holders,
     const std::vector<Candidate>& targets,

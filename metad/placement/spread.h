@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Spreading the replicas or shards of a chunk over failure domains: zones first, then hosts.
-// The default zone of a server is its host. PURE.
+// The default zone of a server is its host.
+// Apply indexes chunks by matter(), most_in_one_zone() and whether improvement() finds a move, so
+// these results are part of the cluster format. PURE.
 #pragma once
 
 #include <map>
@@ -26,6 +28,7 @@ public:
     bool worsens(const std::vector<NodeId>& holders, NodeId from, NodeId to) const {
         return crowding(holders, to, from) > crowding(holders, from);
     }
+    size_t most_in_one_zone(const std::vector<NodeId>& holders) const;
     // False if all choices of servers are equally well spread.
     bool matter() const;
 

@@ -35,6 +35,24 @@ RecordChange Rebalance::save() const {
     return RecordChange({.kind = Kind::rebalance, .until = finished_at, .amount = chunks_moved});
 }
 
+constexpr NodeId kReplicaPassRow{1};
+
+std::string ReplicaPass::goal_of(uint32_t usual, uint32_t floor) {
+    return std::to_string(usual) + " " + std::to_string(floor);
+}
+
+std::optional<ReplicaPass> ReplicaPass::load(const Records& records) {
+    for (const DirectiveRow& row : rows_of(records, Kind::rebalance)) {
+        if (row.node == kReplicaPassRow) return ReplicaPass{row.word, ChunkId{row.amount}};
+    }
+    return std::nullopt;
+}
+
+RecordChange ReplicaPass::save() const {
+    return RecordChange(
+        {.kind = Kind::rebalance, .node = kReplicaPassRow, .word = goal, .amount = position.value});
+}
+
 RepairSpeed RepairSpeed::load(const Records& records) {
     const DirectiveRow* row = find_row(records, Kind::speed);
     if (row == nullptr) return {};

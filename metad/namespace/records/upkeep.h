@@ -4,6 +4,7 @@
 //   record       kind         node  word  until        amount
 //   Mute         mute         or 0  code  its end
 //   Rebalance    rebalance                finished_at  chunks_moved
+//   ReplicaPass  rebalance    1     goal               position
 //   RepairSpeed  speed                                 speed
 //   TrashTime    trash_clock                           time
 // Pure.
@@ -40,6 +41,19 @@ struct Rebalance {
 
     bool is_running() const { return finished_at == 0; }
     static std::optional<Rebalance> load(const Records& records);
+    RecordChange save() const;
+    RecordChange erase() const { return save().as_erasure(); }
+};
+
+// How far the older chunks have been given a new number of replicas. Erase it before saving one
+// with another goal.
+struct ReplicaPass {
+    static constexpr ChunkId kComplete{INT64_MAX};
+    std::string goal = {};
+    ChunkId position = {};
+
+    static std::string goal_of(uint32_t usual, uint32_t floor);
+    static std::optional<ReplicaPass> load(const Records& records);
     RecordChange save() const;
     RecordChange erase() const { return save().as_erasure(); }
 };

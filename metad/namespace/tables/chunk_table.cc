@@ -70,14 +70,27 @@ void update_holdings(HoldingTable& holdings,
                      ChunkId id,
                      const std::vector<std::pair<NodeId, uint32_t>>& before,
                      const std::vector<std::pair<NodeId, uint32_t>>& after) {
-    for (const auto& role : after) {
-        if (role.second != kFamily && !std::binary_search(before.begin(), before.end(), role))
-            holdings.add(role.first, id, role.second == kMember);
+    constexpr auto kNode = &std::pair<NodeId, uint32_t>::first;
+    for (const auto& [node, role] : after) {
+        const auto old = std::ranges::find(before, node, kNode);
+        if (old == before.end()) {
+            if (role != kFamily) holdings.add(node, id, role == kMember);
+        } else if ((old->second == kMember) != (role == kMember)) {
+            holdings.toggle_member(node, id);
+        }
     }
-    for (const auto& role : before) {
-        if (role.second != kFamily && !std::binary_search(after.begin(), after.end(), role))
-            holdings.remove(role.first, id, role.second == kMember);
+    for (const auto& [node, role] : before) {
+        if (role != kFamily && std::ranges::count(after, node, kNode) == 0)
+            holdings.remove(node, id, role == kMember);
     }
+}
+
+// The row of a replicated chunk as collect() reads it.
+ChunkRow without_derived_fields(ChunkRow row) {
+    row.length = 0;
+    row.last_owner = {};
+    row.stripe.reset();
+    return row;
 }
 
 uint64_t is_short(const ChunkRow& row) { return row.members.size() < row.wanted ? 1 : 0; }
@@ -272,6 +285,7 @@ void ChunkTable::insert(const ChunkRow& row) {
                 row.kept);
     for (const auto& [node, role] : roles_of(row)) put_node_.run(node, row.id, role);
     tally_.add(row.id, row.wanted, 1);
+    due_.notes.placed.push_back(row.id);
     due_.notes.chunks.emplace_back(row.id, ChangeNotes::Kind::other);
     update_holdings(holdings_, row.id, {}, roles_of(row));
     ++totals_.chunks;
@@ -286,6 +300,7 @@ void ChunkTable::note_change(const ChunkRow& before, const ChunkRow& after) {
     // A shard moves with a new epoch.
     const bool has_moved =
         after.is_coded() ? after.epoch != before.epoch : after.members != before.members;
+    if (has_moved || after.wanted != before.wanted) due_.notes.placed.push_back(after.id);
     if (after.storage_class != before.storage_class) {
         due_.notes.chunks.emplace_back(after.id, ChangeNotes::Kind::reclassified);
     } else if (after.wanted != before.wanted || after.references != before.references ||
@@ -297,7 +312,11 @@ void ChunkTable::note_change(const ChunkRow& before, const ChunkRow& after) {
 
 void ChunkTable::update(const ChunkRow& before, const ChunkRow& after) {
     note_change(before, after);
-    recent_.forget({after.id.value});
+    if (ChunkRow* recent = recent_.find({after.id.value}); recent && !after.is_coded()) {
+        *recent = without_derived_fields(after);
+    } else {
+        recent_.forget({after.id.value});
+    }
     update_.run(after.id,
                 after.epoch,
                 uint32_t{after.state},
@@ -346,6 +365,7 @@ void ChunkTable::remove(const ChunkRow& row) {
     delete_.run(row.id);
     for (const auto& [node, role] : roles_of(row)) delete_node_.run(node, row.id);
     tally_.add(row.id, row.wanted, -1);
+    due_.notes.placed.push_back(row.id);
     due_.replace(due_.load(row.id), {row.id, Due::none});
     update_holdings(holdings_, row.id, roles_of(row), {});
     --totals_.chunks;

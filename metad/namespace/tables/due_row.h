@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "common/base/ids.h"
@@ -51,5 +52,12 @@ struct DueRow {
 };
 
 using DueCounts = std::map<std::pair<Due, StorageClass>, uint64_t>;  // none is 0
+
+// Of the index of crowded chunks (crowding_index.h).
+struct CrowdingSummary {
+    uint64_t spreadable = 0, exposed = 0;
+    uint64_t digest = 0;                    // of the zones and hosts that it is built for
+    std::optional<ChunkId> walked_to = {};  // nothing: it is complete
+};
 
 }  // namespace lumeofs::metad

@@ -139,6 +139,13 @@ std::optional<size_t> CopyTally::fewest() {
     return found;
 }
 
+size_t CopyTally::most() {
+    size_t found = 0;
+    late_.select("SELECT copies FROM copy_tally WHERE chunks>0 ORDER BY copies DESC LIMIT 1",
+                 [&](const Statement::Cursor& row) { found = row.u32(0); });
+    return found;
+}
+
 std::optional<ChunkId> CopyTally::counted_to() {
     std::optional<ChunkId> found;
     late_.select("SELECT chunks FROM copy_tally WHERE copies=0",

@@ -23,6 +23,7 @@ struct ChangeNotes {
     // With the former parent. 0: its policy may have changed in another way.
     std::vector<std::pair<InodeId, InodeId>> inodes;
     std::vector<Resize> resized;
+    std::vector<ChunkId> placed;  // created, deleted, moved, or to have another number of copies
 };
 
 // A directory or file whose chunks are still to be compared with their policy.
@@ -69,6 +70,7 @@ public:
 
     void add(ChunkId chunk, uint64_t copies, int64_t change);  // nothing for 0 copies
     std::optional<size_t> fewest();                            // nothing until all are counted
+    size_t most();                                             // of those that are counted
     std::optional<ChunkId> counted_to();                       // nothing afterwards
     void set_counted_to(std::optional<ChunkId> last);
 

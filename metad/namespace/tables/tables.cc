@@ -29,6 +29,7 @@ void Tables::forget_derived() {
     rules.forget_derived();
     history.forget_derived();
     trash.forget_derived();
+    crowding.servers.reset();
 }
 
 void Tables::write_memory() {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "metad/namespace/tables/credential_table.h"
+#include "metad/namespace/tables/crowding_table.h"
 #include "metad/namespace/tables/directive_table.h"
 #include "metad/namespace/tables/history.h"
 #include "metad/namespace/tables/inode_range_table.h"
@@ -135,6 +136,8 @@ inline constexpr TableOrder kIndexOrder[] = {
 inline constexpr TableOrder kLateOrder[] = {
     {"chunk_user", "chunk, ino, idx"},
     {"copy_tally", "copies"},
+    {"crowded_chunk", "chunk"},
+    {"crowding", "id"},
     {"due_chunk", "chunk"},
     {"due_count", "reason, class"},
     {"due_node", "node"},
@@ -204,6 +207,7 @@ struct Tables {
     ChunkUserTable chunk_users{late};
     DueTable due{late};
     CopyTally tally{late};
+    CrowdingTable crowding{late};
     HoldingTable holdings{late};
     HoldTable holds{late};
     LoanTable loans{late};

@@ -63,6 +63,15 @@ public:
             return state.overfull(after, limit);
         });
     }
+    ScanPage<ChunkRow> spreadable(StateMachine& state, uint32_t limit) {
+        return read<ChunkRow>(state, limit, {}, [=, &state](ChunkId after) {
+            std::vector<ChunkRow> rows;
+            for (const ChunkId id : state.spreadable_chunks(after, limit)) {
+                if (auto row = state.any_chunk(id)) rows.push_back(std::move(*row));
+            }
+            return rows;
+        });
+    }
     ScanPage<ChunkRow> with_marks(StateMachine& state,
                                   size_t marks,
                                   uint32_t limit,
@@ -95,6 +104,7 @@ public:
     }
     void restart() { position_ = start_; }
 
+    ChunkId position() const { return position_; }
     bool is_mid_pass() const { return position_ != start_; }
     bool has_passed(ChunkId id) const { return id <= position_; }
     bool is_beyond_end(ChunkId id) const { return id > end_; }

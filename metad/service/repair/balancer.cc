@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/service/repair/balancer.h"
 
+#include <set>
+
 #include "common/base/words.h"
 #include "metad/namespace/records/upkeep.h"
 #include "metad/service/chunks/class_placement.h"
@@ -12,6 +14,21 @@ constexpr uint32_t kCountedAtOnce = 500;
 constexpr uint32_t kWeighedAtOnce = 100;
 constexpr uint32_t kSearchedAtOnce = 300;
 constexpr Nanos kReportLag = 2 * kMinute;
+
+// Every chunk has one replica in each zone, so no move can cross zones.
+bool is_confined_to_zones(Leader& leader) {
+    StateMachine& state = leader.state;
+    std::set<std::string> zones;
+    for (const NodeRow& row : leader.node_rows()) {
+        if (row.state == static_cast<uint8_t>(wire::NodeState::removed)) continue;
+        if (!state.stripes_of_node(row.id, {}, 1).empty()) return false;
+        zones.insert(row.zone.empty() ? host_of(row.address) : row.zone);
+    }
+    const CrowdingSummary crowding = state.crowding();
+    return state.fewest_copies_wanted() == zones.size() &&
+           state.most_copies_wanted() == zones.size() && crowding.spreadable == 0 &&
+           !crowding.walked_to;
+}
 
 }  // namespace
 
@@ -66,18 +83,26 @@ std::vector<ChunkRow> Balancer::next_page(bool settled) {
         } else if (settled) {
             count(round);
         }
+    } else if (round.stage == Round::moving && !can_gain(round)) {
+        round.stage = Round::waiting;
     } else if (round.stage == Round::moving) {
         // Among many servers, only a few percent of the chunks can move to a given one.
         const bool is_cheap = round.is_reported && weights_.empty();
         auto page = round.scan.all(leader_.state, is_cheap ? kSearchedAtOnce : kWeighedAtOnce);
         if (page.is_loading || (round.is_reported && !weights_.measure(page.rows))) return {};
         if (round.is_reported) round.counted = reported_loads();
-        if (!page.rows.empty() && !loads_.is_even()) return std::move(page.rows);
+        if (!page.rows.empty()) return std::move(page.rows);
         round.stage = Round::waiting;
     } else if (round.stage == Round::waiting && settled) {
         end(round);
     }
     return {};
+}
+
+// Otherwise the rest of the chunk table would be read in vain.
+bool Balancer::can_gain(const Round& round) const {
+    if (loads_.is_even() || (round.is_confined && !loads_.has_gap_within_zone())) return false;
+    return !round.is_reported || !reported_loads().is_even();  // other volumes move data too
 }
 
 void Balancer::start_from_reports(Round& round) {
@@ -91,6 +116,7 @@ void Balancer::start_from_reports(Round& round) {
     const uint64_t excess = loads_.excess_bytes();
     const bool has_gained = excess < std::exchange(last_excess_bytes_, excess) / 20 * 19;
     round.is_reported = true;
+    round.is_confined = is_confined_to_zones(leader_);
     round.scan.restart();
     round.stage = has_gained ? Round::moving : Round::waiting;
 }

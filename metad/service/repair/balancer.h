@@ -42,10 +42,12 @@ private:
         ChunkScan scan = {};
         uint64_t chunks = 0, bytes = 0, moves = 0;
         bool is_reported = false;  // `counted` then follows the heartbeats
+        bool is_confined = false;  // moves are possible only within zones
         Nanos busy_at = 0;         // when a move was last under way
     };
     Loads empty_loads() const;
     Loads reported_loads() const;
+    bool can_gain(const Round& round) const;
     void start_from_reports(Round& round);
     void count(Round& round);
     void end(Round& round);

@@ -4,41 +4,71 @@
 #include <algorithm>
 
 #include "common/base/log.h"
+#include "metad/namespace/records/upkeep.h"
 #include "metad/service/leader/cluster_settings.h"
 #include "metad/service/repair/errands.h"
 
 namespace lumeofs::metad {
 namespace {
 constexpr uint32_t kGrownPerPage = 200;
-}
+constexpr Nanos kBetweenPassSaves = 30 * kSecond;
+}  // namespace
 
 void ReplicaGrowth::go_on() {
     if (is_proposing_ || !leader_.state.is_bootstrapped()) return;
     const ClusterRow now = leader_.state.cluster();
     const ReplicaGoal goal = replica_goal(leader_.records(), now, leader_.settings);
-    if (!goal.is_pursued) return;
+    const auto saved = record::ReplicaPass::load(leader_.records());
+    if (!goal.is_pursued) {
+        if (saved) store(saved->erase());
+        return;
+    }
     const auto online =
         static_cast<uint32_t>(std::ranges::count_if(leader_.nodes, [this](const auto& node) {
             return leader_.nodes.heard(node.first) && !leader_.is_drained(node.first);
         }));
     const uint32_t usual = std::min(goal.usual, std::max(online, now.default_replicas));
     const uint32_t least = std::min(goal.least, now.min_write_replicas);
-    if (usual != now.default_replicas || least != now.min_write_replicas)
-        return change(usual, least);
+    if (usual != now.default_replicas || least != now.min_write_replicas) {
+        usual_ = 0;  // a new pass follows, even if the old goal returns first
+        return saved ? store(saved->erase()) : change(usual, least);
+    }
 
     // A cluster that grows by itself requires more for a write only when it is complete.
     const uint32_t needed = goal.is_least_stored ? goal.least : goal.usual;
     const uint32_t next_least = usual >= needed ? goal.least : least;
+    if (saved && saved->goal != record::ReplicaPass::goal_of(usual, next_least))
+        return store(saved->erase());
     if (usual != usual_ || next_least != floor_) {
         usual_ = usual;
         floor_ = next_least;
-        has_passed_ = false;
-        scan_.restart();
+        scan_.advance_to(saved ? saved->position : ChunkId{});
+        has_passed_ = scan_.position() == record::ReplicaPass::kComplete;
     }
-    if (has_passed_ || !adjust_page()) return;
-    // The pass stays open until the rise, for chunks that a policy allocates with fewer replicas.
-    has_passed_ = floor_ == least;
-    if (!has_passed_ && online >= needed && !has_chunk_below(floor_)) change(usual, floor_);
+    if (!has_passed_ && adjust_page()) {
+        // The pass stays open until the rise, for chunks that a policy allocates with fewer
+        // replicas.
+        has_passed_ = floor_ == least;
+        if (has_passed_) saves_at_ = 0;
+        if (!has_passed_ && online >= needed && !has_chunk_below(floor_)) change(usual, floor_);
+    }
+    save_position();
+}
+
+void ReplicaGrowth::save_position() {
+    using Pass = record::ReplicaPass;
+    if (is_proposing_ || leader_.loop.now() < saves_at_ ||
+        !leader_.format().has(Feature::due_queue))
+        return;
+    const ChunkId position = has_passed_ ? Pass::kComplete : scan_.position();
+    if (Pass::load(leader_.records()).value_or(Pass()).position == position) return;
+    saves_at_ = leader_.loop.now() + kBetweenPassSaves;
+    store(Pass{Pass::goal_of(usual_, floor_), position}.save());
+}
+
+void ReplicaGrowth::store(const RecordChange& change) {
+    is_proposing_ = true;
+    leader_.propose(change, [this](const Status&) { is_proposing_ = false; });
 }
 
 void ReplicaGrowth::change(uint32_t replicas, uint32_t least) {

@@ -11,13 +11,16 @@ namespace {
 constexpr uint32_t kSpreadPerPage = 100;
 constexpr Nanos kBetweenPasses = 5 * kSecond;
 
-bool is_exposed(const Stripe& stripe, const FailureDomains& domains) {
-    return std::ranges::any_of(stripe.nodes, [&](NodeId node) {
-        return domains.crowding(stripe.nodes, node).first >= stripe.m();
-    });
-}
-
 }  // namespace
+
+// A rest only spares chunks from being read again, so none is needed while the index is empty.
+void Spreader::follow_index() {
+    if (!leader_.format().has(Feature::due_queue)) return;
+    const CrowdingSummary before = index_.value_or(CrowdingSummary());
+    index_ = leader_.state.crowding();
+    has_changed_ = has_changed_ || before.spreadable == 0 || before.walked_to;
+    was_active_ = was_active_ || before.spreadable != index_->spreadable;
+}
 
 // Shards can move between two steps, so finished copies count too. A server that is no target
 // still decides whether a chunk counts as crowded.
@@ -47,12 +50,15 @@ bool Spreader::is_due(const std::vector<Candidate>& targets) {
     if (!domains_.matter()) {
         crowded_ = found_ = exposed_ = found_exposed_ = 0;
         is_unlimited_ = false;
+        index_.reset();
         return false;
     }
+    follow_index();
     note_activity();
     if (is_running_ || scan_.is_mid_pass()) return true;
     if (!has_changed_ && !was_active_ && crowded_ == 0) return false;
-    const Nanos rest = std::max(crowded_ > 0 ? 2 * kMinute : kHour, 19 * (ended_at_ - begun_at_));
+    const Nanos rest =
+        std::max(index_ || crowded_ > 0 ? 2 * kMinute : kHour, 19 * (ended_at_ - begun_at_));
     if (leader_.loop.now() - ended_at_ < (has_changed_ ? kBetweenPasses : rest)) return false;
     has_changed_ = was_active_ = false;
     begun_at_ = leader_.loop.now();
@@ -69,7 +75,8 @@ void Spreader::step(const Move& move, bool may_move) {
     if (!is_running_) return;
     // A chunk counts as crowded even if the better servers have no space for it.
     const std::vector<Candidate> online = leader_.candidates();
-    const auto page = scan_.all(leader_.state, kSpreadPerPage);
+    const auto page = index_ ? scan_.spreadable(leader_.state, kSpreadPerPage)
+                             : scan_.all(leader_.state, kSpreadPerPage);
     for (const ChunkRow& row : page.rows) {
         const bool has_surplus = !row.stripe && row.members.size() > row.wanted;
         if (has_surplus) has_changed_ = true;
@@ -82,13 +89,14 @@ void Spreader::step(const Move& move, bool may_move) {
                 has_changed_ = true;
             ++found_;
         }
-        if (row.stripe && is_exposed(*row.stripe, domains_)) ++found_exposed_;
+        if (row.stripe && domains_.most_in_one_zone(row.holders()) > row.stripe->m())
+            ++found_exposed_;
         scan_.advance_to(row.id);
     }
     if (!page.ends_pass) return;
     crowded_ = std::exchange(found_, 0);
     exposed_ = std::exchange(found_exposed_, 0);
-    if (may_move && !has_changed_) is_unlimited_ = false;
+    if (may_move && !has_changed_ && !(index_ && index_->walked_to)) is_unlimited_ = false;
     scan_.restart();
     is_running_ = false;
     ended_at_ = leader_.loop.now();

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Spreader: finds chunks whose replicas or shards share a zone or host needlessly, and moves them.
 //
-// A pass reads all chunks, one page per call. Passes repeat until one moves nothing, and resume
-// after a change of the available servers. If chunks were created, deleted or copied, they also
-// resume after a rest of at least an hour. An idle volume that is well spread is not read again.
+// A pass reads the index of such chunks (metad/namespace/crowding_index.h), one page per call, so a
+// volume that is well spread costs nothing. Cluster formats without the index need all chunks.
+// Passes repeat until one moves nothing, and resume after a change of the available servers. If
+// chunks were left, created, deleted or copied, they also resume after a rest.
 //
 // A moved chunk may stop sharing blocks with its other versions. Unless an operator asks for it,
 // versions that only snapshots hold therefore stay, and targets keep 30% of their space free.
@@ -35,16 +36,20 @@ public:
     bool is_running() const { return is_running_; }
     // At least so many, as of the last pass or the current one.
     uint64_t crowded() const { return std::max(crowded_, found_); }
-    // Erasure-coded chunks with more shards in one zone than parity shards, likewise.
-    uint64_t exposed() const { return std::max(exposed_, found_exposed_); }
+    // Erasure-coded chunks with more shards in one zone than parity shards.
+    uint64_t exposed() const {
+        return index_ ? index_->exposed : std::max(exposed_, found_exposed_);
+    }
 
 private:
+    void follow_index();
     void note_activity();
     bool is_due(const std::vector<Candidate>& targets);
 
     Leader& leader_;
     FailureDomains domains_;
     std::vector<NodeId> targets_;
+    std::optional<CrowdingSummary> index_;  // as of the last step
     ChunkScan scan_;
     bool is_running_ = false;
     bool is_unlimited_ = false;

@@ -166,6 +166,41 @@ TEST_CASE("due queue: a file that was in the trash during a walk is queued when 
     CHECK(fs.drain() == 1);
 }
 
+TEST_CASE("crowding index: only a change of zones or hosts starts a walk (I40)") {
+    Queue fs(2);
+    const auto start = [&](uint64_t node, const char* zone) {
+        wire::ApplyNodeT op;
+        op.node = node;
+        op.zone = zone;
+        op.new_incarnation = true;
+        REQUIRE(fs.command(op).errc == 0);
+    };
+    const auto after_walk = [&] {
+        CHECK(fs.sm->crowding().walked_to.has_value());
+        fs.drain();
+        return fs.sm->crowding().spreadable;
+    };
+    const uint64_t large = fs.big_file(kRoot, "large", 600 * kChunkSize);
+    for (const uint64_t node : {11u, 12u}) start(node, "a");
+    REQUIRE(fs.command(record::Format{3}.save()).errc == 0);
+    CHECK(after_walk() == 601);
+    start(12, "a");
+    fs.big_file(kRoot, "crowded", 100'000);
+    fs.nodes = {12, 13, 14};
+    fs.big_file(kRoot, "spread", 100'000);
+    fs.truncate(large, 500 * kChunkSize);
+    fs.clean_all();
+    CHECK(!fs.sm->crowding().walked_to.has_value());
+    CHECK(fs.sm->spreadable_chunks({}, 1'000).size() == 502);
+    start(14, "a");  // no third zone is left
+    CHECK(after_walk() == 0);
+    start(15, "c");
+    CHECK(after_walk() == 503);
+    start(14, "d");
+    start(12, "e");
+    CHECK(after_walk() == 0);
+}
+
 TEST_CASE("due queue: the chunks of format 2 are counted and queued in steps") {
     Queue fs(2);
     const uint64_t large = fs.big_file(kRoot, "large", 600 * kChunkSize);

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Placement by storage class and the leader's background moves, in a whole cluster.
 #include "client/remote/data_clone.h"
+#include "metad/namespace/records/upkeep.h"
 #include "metad/replica.h"
+#include "metad/service/repair/balancer.h"
+#include "metad/service/repair/replica_growth.h"
 #include "metad/service/repair/spreader.h"
 #include "tests/support/world/space_bound.h"
 #include "tests/unit/client/fixture.h"
@@ -358,29 +361,122 @@ TEST_CASE("classes: a clone keeps its holes, also under another policy") {
         CHECK(*c.mount.read(to.handle, at, data.size()) == data);
 }
 
-TEST_CASE("background work: the zone check reads an idle volume only once") {
-    Tiers c(4, 0);
-    for (size_t i = 0; i < 4; ++i) {
-        c.kill_chunkd(i);
-        c.servers().chunkd(i).configure = [i](chunkd::ChunkdConfig& config) {
-            config.zone = std::to_string(i % 3);
-        };
-        c.start_chunkd(i);
+// The first and the last of four chunkds share a zone.
+struct ThreeZones : Tiers {
+    ThreeZones() : Tiers(4, 0, 3) {
+        for (size_t i = 0; i < 4; ++i) {
+            kill_chunkd(i);
+            servers().chunkd(i).configure = [i](chunkd::ChunkdConfig& config) {
+                config.zone = std::to_string(i % 3);
+            };
+            start_chunkd(i);
+        }
+        run_for(10 * kSecond);
+        while (files.size() < 30) add_file(20'000);
     }
-    c.run_for(10 * kSecond);
-    c.add_file();
-    c.run_for(3 * kMinute);
-    metad::Spreader spreader(c.leader_memory());
-    const auto rows_of_step = [&] {
-        const uint64_t before = c.state().rows_read();
-        spreader.step([](const metad::ChunkRow&, NodeId, NodeId) { return true; }, true);
-        return c.state().rows_read() - before;
+    uint64_t rows_of(const Task& work) {
+        const uint64_t before = state().rows_read();
+        work();
+        return state().rows_read() - before;
+    }
+    // Both start a job as a new leader does.
+    uint64_t rows_of_zone_check() {
+        metad::Spreader spreader(leader_memory());
+        const auto move = [](const metad::ChunkRow&, NodeId, NodeId) { return true; };
+        return rows_of([&] { spreader.step(move, true); });
+    }
+    uint64_t rows_of_replica_pass() {
+        const metad::ChunkPolicies policies(state());
+        metad::ReplicaGrowth growth(leader_memory(), policies);
+        const uint64_t rows = rows_of([&] { growth.go_on(); });
+        run_for(kSecond);  // for its proposal
+        return rows;
+    }
+    size_t chunks_wanting(uint32_t replicas) {
+        return static_cast<size_t>(std::ranges::count_if(files, [&](const auto& file) {
+            return state().chunk_at(file.first, 0)->wanted == replicas;
+        }));
+    }
+    void set_replicas(const std::string& value) {
+        REQUIRE(
+            admin({"PUT", "/cluster/config/default_replicas", {{"value", value}}}).error_text() ==
+            "");
+        run_for(10 * kSecond);
+    }
+};
+
+TEST_CASE_FIXTURE(ThreeZones, "background work: the zone check reads only crowded chunks (I40)") {
+    run_for(10 * kSecond);
+    const uint64_t without_chunks = rows_of_zone_check();
+    CHECK(without_chunks == 1);  // the index's counts
+    kill_chunkd(1);
+    REQUIRE(soon([&] { return state().crowding().spreadable >= files.size(); }));
+    change_leader();
+    run_for(10 * kSecond);
+    CHECK(rows_of_zone_check() > files.size());
+    start_chunkd(1);
+    CHECK(soon([&] { return state().crowding().spreadable == 0; }));
+    change_leader();
+    add_file();
+    run_for(20 * kSecond);
+    CHECK(rows_of_zone_check() == without_chunks);
+    for (const auto& file : files)
+        CHECK(std::ranges::count(state().chunk_at(file.first, 0)->members, NodeId{12}) == 1);
+    check_settled();
+}
+
+TEST_CASE_FIXTURE(ThreeZones, "background work: a new number of replicas takes one pass in all") {
+    for (const uint32_t replicas : {4u, 3u, 4u}) {
+        set_replicas(std::to_string(replicas));
+        CHECK(chunks_wanting(replicas) == files.size());
+        change_leader();
+        add_file();
+        CHECK(rows_of_replica_pass() == 0);
+    }
+    // A leader that died after ten chunks, of which none may be read again.
+    wire::ApplyWantedT undo;
+    for (const auto& file : files) undo.chunks.push_back(state().chunk_at(file.first, 0)->id.value);
+    std::ranges::sort(undo.chunks);
+    undo.wanted.resize(undo.chunks.size(), 3);
+    const auto pass = [&] { return metad::record::ReplicaPass::load(state().records()).value(); };
+    const metad::record::ReplicaPass begun{pass().goal, ChunkId{undo.chunks[9]}};
+    metad::propose(leader_memory(), undo, [](bool) {});
+    leader_memory().propose(begun.save());
+    REQUIRE(run_until([&] { return pass().position == begun.position; }));
+    change_leader();
+    run_for(10 * kSecond);
+    CHECK(chunks_wanting(3) == 10);
+    CHECK(pass().position == metad::record::ReplicaPass::kComplete);
+}
+
+TEST_CASE_FIXTURE(ThreeZones,
+                  "background work: a rebalance reads no chunks once no move can help") {
+    leader_memory().settings.counted_chunks_max = 0;
+    const auto report = [&](const std::vector<uint64_t>& gib) {
+        for (size_t i = 0; i < gib.size(); ++i) {
+            metad::LiveNode& node = leader_memory().nodes.at(NodeId{chunkd_id(i)});
+            node.used_bytes = gib[i] << 30;
+            node.total_bytes = uint64_t{100} << 30;
+        }
     };
-    CHECK(rows_of_step() > 0);
-    c.run_for(kHour + kMinute);
-    CHECK(rows_of_step() == 0);
-    for (const ChunkId last = c.state().last_chunk(); c.state().last_chunk() == last;) c.add_file();
-    CHECK(rows_of_step() > 0);
+    const auto reads = [&](const std::vector<uint64_t>& first, const std::vector<uint64_t>& then) {
+        metad::Balancer balancer(leader_memory());
+        report(first);
+        balancer.next_page(true);
+        report(then);
+        return rows_of([&] { balancer.next_page(true); }) > 0;
+    };
+    bool can_cross_zones = false;
+    SUBCASE("one replica in each zone") {}
+    SUBCASE("a chunk with fewer replicas") {
+        can_cross_zones = true;
+        set_policy("replica:2", files.begin()->first);
+    }
+    run_for(kMinute);
+    REQUIRE(admin({"POST", "/rebalance/start"}).is_ok());
+    CHECK(reads({8, 8, 8, 0}, {8, 8, 8, 0}));
+    CHECK(!reads({8, 8, 8, 0}, {6, 6, 6, 6}));  // by the moves of another volume
+    CHECK(reads({4, 8, 8, 4}, {4, 8, 8, 4}) == can_cross_zones);
 }
 
 TEST_CASE("background work: chunks that wait to become cold cost an idle leader nothing") {

@@ -117,6 +117,7 @@ TEST_CASE("records: orders and settings keep their rows") {
     CHECK(shown(raise_nodes_version()) == "erase 4|0||0|0");
     pin(Mute{kChunkd, "DISK_SLOW", 100}, "5|7|DISK_SLOW|100|0", kChunkd, "DISK_SLOW", 99);
     pin(Rebalance{100, 12}, "6|0||100|12");
+    pin(ReplicaPass{ReplicaPass::goal_of(3, 2), ChunkId{12}}, "6|1|3 2|0|12");
     pin(RepairSpeed{2}, "7|0||0|2");
     pin(KeyGeneration{KeyStage::newest, 3}, "10|0|newest|0|3", KeyStage::newest);
     pin(KeyGeneration{KeyStage::current, 3}, "10|0|current|0|3", KeyStage::current);

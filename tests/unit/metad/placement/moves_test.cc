@@ -42,6 +42,54 @@ TEST_CASE("a rebalance evens nodes by their size, moves what it must, and keeps 
     CHECK(moves == 600);
 }
 
+// Metads diverge if these results differ between releases. A change needs a new cluster format.
+TEST_CASE("the crowding that apply indexes is fixed by the cluster format (I40)") {
+    for (uint64_t seed = 0; seed < 2'000; ++seed) {
+        CAPTURE(seed);
+        Prng prng(seed);
+        std::vector<Candidate> servers(prng.between(1, 7));
+        std::vector<std::string> zones, hosts;
+        std::vector<NodeId> holders;
+        for (Candidate& one : servers) {
+            one.node = NodeId{hosts.size() + 1};
+            one.usable = prng.below(4) != 0;
+            one.host = std::to_string(prng.below(5));
+            if (prng.below(3) != 0) one.zone = std::to_string(10 + prng.below(3));
+            hosts.push_back(one.host);
+            zones.push_back(one.zone.empty() ? one.host : one.zone);
+            if (prng.below(2) == 0) holders.push_back(one.node);
+        }
+        const auto shared = [&](NodeId node, NodeId without) {
+            Crowding found;
+            for (const NodeId other : holders) {
+                if (other == without) continue;
+                if (zones[other.value - 1] == zones[node.value - 1]) ++found.first;
+                if (hosts[other.value - 1] == hosts[node.value - 1]) ++found.second;
+            }
+            return found;
+        };
+        const auto is_uneven = [](const std::vector<std::string>& names) {
+            return std::ranges::any_of(names, [&](const std::string& name) {
+                const auto count = std::ranges::count(names, name);
+                return count > 1 && count < std::ssize(names);
+            });
+        };
+        bool has_move = false;
+        size_t most = 0;
+        for (const NodeId from : holders) {
+            most = std::max(most, shared(from, NodeId()).first);
+            for (const Candidate& to : servers) {
+                has_move = has_move || (to.usable && std::ranges::count(holders, to.node) == 0 &&
+                                        shared(to.node, from) < shared(from, from));
+            }
+        }
+        const FailureDomains domains(servers);
+        REQUIRE(domains.improvement(holders, servers, seed).has_value() == has_move);
+        REQUIRE(domains.most_in_one_zone(holders) == most);
+        REQUIRE(domains.matter() == (is_uneven(zones) || is_uneven(hosts)));
+    }
+}
+
 TEST_CASE("neither a rebalance nor the end of a move leaves two replicas on one host") {
     const std::vector<Holder> all = {{NodeId{1}, Holder::well, "", 1, "a"},
                                      {NodeId{2}, Holder::well, "", 2, "b"},
