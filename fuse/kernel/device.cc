@@ -117,6 +117,9 @@ RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags) 
     if ((request.opcode == FUSE_SETLK || request.opcode == FUSE_SETLKW) && lock)
         facts.lock_pid = static_cast<int32_t>(lock->lk.pid);
     facts.effect = effect_of(request, size);
+    // After EINTR the caller tries again, and so reaches a GETATTR. At a LOOKUP's EIO the kernel
+    // would drop the name, and with it the mounts below it.
+    if (request.opcode == FUSE_GETATTR) facts.if_abandoned = Errc::io;
     facts.node = request.nodeid;
     facts.other_node = other_node_of(request, size);
     facts.is_repeatable = request.opcode == FUSE_READ || request.opcode == FUSE_SETLKW;

@@ -60,7 +60,8 @@ struct RawFacts {
     std::optional<bool> keeps_setgid;  // SETXATTR of an ACL
     bool clear_suid = false;           // SETATTR; a write clears them by its uid
     bool statx = false;
-    int32_t lock_pid = 0;  // the process, not its thread
+    int32_t lock_pid = 0;            // the process, not its thread
+    Errc if_abandoned = Errc::intr;  // the reply if this client ends the wait, and no signal does
 };
 // An extended SETXATTR is shortened to the form that libfuse knows: `request.len` is the new size.
 RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags);

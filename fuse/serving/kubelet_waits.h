@@ -3,7 +3,7 @@
 //
 // The kubelet calls stat on a pod's subPath mounts before it calls the driver, and so does the
 // umount(8) that it runs. Both continue after EIO. So while the session has no lease, their reads
-// of metadata are interrupted; Request::error() chooses the code. All other processes keep waiting.
+// of metadata are interrupted, and fail with RawFacts::if_abandoned. Other processes keep waiting.
 // See "The kubelet in an outage" in docs/design/HANDOVER.md. single-thread: the loop.
 #pragma once
 

@@ -89,11 +89,8 @@ void Request::error(const Status& status) {
         LFS_LOG(error, "{}: internal error came to the edge: {}", name_, status.to_string());
     }
     if (status.code() == Errc::stale) session_.stale_retries().failed(caller_.pid);
-    // We have interrupted it ourselves, and after EINTR its caller would try again. A LOOKUP keeps
-    // EINTR: at EIO the kernel drops the name, and with it the mounts below it.
-    const bool is_given_up = status.code() == Errc::intr && name_ == std::string_view("getattr") &&
-                             fuse_req_interrupted(req_) == 0;
-    const int number = is_given_up ? EIO : to_errno(status.code());
+    const bool is_abandoned = status.code() == Errc::intr && fuse_req_interrupted(req_) == 0;
+    const int number = to_errno(is_abandoned ? facts_.if_abandoned : status.code());
     if (watched_) watched_->error = number;
     fuse_reply_err(take(), number);
 }
