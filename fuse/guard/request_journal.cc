@@ -2,8 +2,6 @@
 #include "fuse/guard/request_journal.h"
 
 #include <linux/fuse.h>
-#include <sys/uio.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -11,6 +9,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "fuse/guard/device_gate.h"
 
 namespace lumeofs::fusefs {
 namespace {
@@ -47,9 +46,9 @@ Result<std::vector<Bytes>> RequestJournal::read(View memory) {
 
 ssize_t RequestJournal::receive(int device, MutableView into) {
     uint8_t* const slot = take_slot();
-    if (slot == nullptr) return ::read(device, into.data(), into.size());
-    const iovec parts[] = {{slot, kSlotBytes}, {&into[kSlotBytes], into.size() - kSlotBytes}};
-    const ssize_t size = readv(device, parts, std::size(parts));
+    if (slot == nullptr) return read_through_gate(device, {{into.data(), into.size()}});
+    const ssize_t size = read_through_gate(
+        device, {{slot, kSlotBytes}, {&into[kSlotBytes], into.size() - kSlotBytes}});
     const int error = errno;
     if (size > 0) std::memcpy(into.data(), slot, std::min(static_cast<size_t>(size), kSlotBytes));
     keep_if_awaited(slot, size > 0);

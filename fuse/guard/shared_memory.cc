@@ -11,6 +11,8 @@
 #include <cstring>
 #include <string>
 
+#include "fuse/guard/device_gate.h"
+
 namespace lumeofs::fusefs {
 namespace {
 
@@ -29,8 +31,11 @@ Life* life_in(const SharedMemory& memory) { return reinterpret_cast<Life*>(memor
 
 const SharedMemory* g_own_life = nullptr;  // it stays mapped, or the kernel could not mark it
 
+// A core dump would hold a reader inside the gate, and may itself wait for the recovery.
 void note_fatal_signal(int number) {
+    close_own_device_gate();
     life_in(*g_own_life)->fatal_signal = number;
+    signal(number, SIG_DFL);
     raise(number);
 }
 
@@ -101,7 +106,7 @@ void LifeSign::hold(OwnedFd file) {
     pthread_mutex_lock(&life_in(*g_own_life)->mutex);
     struct sigaction noting = {};
     noting.sa_handler = note_fatal_signal;
-    noting.sa_flags = static_cast<int>(SA_RESETHAND | SA_NODEFER);
+    noting.sa_flags = SA_NODEFER;
     for (const int number : {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGQUIT, SIGSEGV, SIGSYS, SIGTRAP}) {
         struct sigaction before = {};
         sigaction(number, nullptr, &before);

@@ -212,7 +212,7 @@ Bytes figures_of(const client::Vfs& vfs) {
     return {text.begin(), text.end()};
 }
 
-void upgrade_mount(const RequestPtr& request, const std::string& name, size_t size) {
+void upgrade_mount(const RequestPtr& request, const std::string& name, size_t size, Bytes raw) {
     const bool by_owner = name.starts_with(kUpgradeByOwner);
     // An overlay forwards the request with the credentials of its mounter, so /proc must agree.
     const std::optional<FileUser> user = file_user_of(request->caller().pid);
@@ -221,18 +221,24 @@ void upgrade_mount(const RequestPtr& request, const std::string& name, size_t si
         return request->error(Status(Errc::perm));
     if (size == 0) return request->error(Status(Errc::range));  // asking for the size must not act
     const std::string options = name.substr(name.find(':') + 1);
-    request->session().upgrade().start(options, [request, size](const Json& result) {
-        const std::string text = result.compact();
-        sized_answer(size)(*request, Bytes(text.begin(), text.end()));
-    });
+    request->session().upgrade().start(
+        options, std::move(raw), [request, size](const Json& result) {
+            const std::string text = result.compact();
+            sized_answer(size)(*request, Bytes(text.begin(), text.end()));
+        });
 }
 
 void get_xattr(fuse_req_t req, fuse_ino_t ino, const char* name, size_t size) {
     Session& s = session_of(req);
+    if (const std::string_view asked = name;
+        asked.starts_with(kUpgradeByAdministrator) || asked.starts_with(kUpgradeByOwner)) {
+        const Bytes raw(s.dispatched().begin(), s.dispatched().end());
+        return s.run_at(req, "getxattr", {ino}, [=, name = std::string(name)](const RequestPtr& r) {
+            upgrade_mount(r, name, size, raw);
+        });
+    }
     s.run_at(req, "getxattr", {ino}, [=, &s, name = std::string(name)](RequestPtr r) {
         if (name == kStatsAttribute) return sized_answer(size)(*r, figures_of(s.vfs()));
-        if (name.starts_with(kUpgradeByAdministrator) || name.starts_with(kUpgradeByOwner))
-            return upgrade_mount(r, name, size);
         if (name == kSyncAttribute) {
             return s.vfs().sync_all(r->caller(), [=, &s](const Status& status) {
                 if (client::CrashLedger* ledger = s.ledger()) ledger->synced_all();

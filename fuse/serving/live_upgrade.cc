@@ -4,11 +4,13 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstring>
 #include <utility>
 
 #include "client/state_transfer.h"
 #include "common/base/log.h"
+#include "common/base/release.h"
 #include "fuse/serving/session.h"
 
 namespace lumeofs::fusefs {
@@ -26,15 +28,20 @@ fuse_in_header header_of(View request) {
     return header;
 }
 
+Json upgrade_result(const std::string& release, Nanos paused) {
+    return {{"release", release}, {"pause_ms", paused / kMillisecond}};
+}
+
 }  // namespace
 
 LiveUpgrade::LiveUpgrade(Loop& loop, Session& session, GuardLink& guard)
     : loop_(loop), session_(session), guard_(guard), drain_(session.vfs()), timer_(loop) {}
 
-void LiveUpgrade::start(const std::string& options, Answer answer) {
+void LiveUpgrade::start(const std::string& options, Bytes request, Answer answer) {
     if (!session_.options().upgrades) return answer({{"error", "it is an embedded cluster"}});
     if (phase_ != Phase::idle) return answer({{"error", "another upgrade is in progress"}});
     answer_ = std::move(answer);
+    request_ = std::move(request);
     patience_ = kFirstDrain;
     guard_.send(GuardLink::Kind::upgrade, options);
     enter(Phase::starting);
@@ -44,7 +51,7 @@ void LiveUpgrade::start(const std::string& options, Answer answer) {
 void LiveUpgrade::start_for_guard() {
     // Before and after serving, the main thread uses the link.
     const bool is_serving = session_.control() != nullptr;
-    if (session_.options().is_shared && is_serving && phase_ == Phase::idle) start("", nullptr);
+    if (session_.options().is_shared && is_serving && phase_ == Phase::idle) start("", {}, nullptr);
 }
 
 void LiveUpgrade::enter(Phase phase) {
@@ -136,6 +143,8 @@ void LiveUpgrade::hand_over() {
     for (Bytes& request : session_.repeatable_requests())
         wire::append(state.requests).bytes = std::move(request);
     for (const Held& one : held_) wire::append(state.requests).bytes = one.request;
+    state.upgrade_request = request_;
+    state.paused_at_ns = phase_since_;
     const Bytes bytes = wire::encode_local(state);
     const Result<SharedMemory> memory = SharedMemory::create("lumeofs-state", bytes.size());
     if (!memory) return cancel(std::string(memory.status().text()));
@@ -147,11 +156,34 @@ void LiveUpgrade::hand_over() {
         transfer.take_back();
         return fail(verdict ? verdict->message.text : "the guard process has died");
     }
-    const Nanos pause_ms = (loop_.now() - phase_since_) / kMillisecond;
-    LFS_LOG(
-        info, "release {} has taken over after a pause of {} ms", verdict->message.text, pause_ms);
-    if (answer_) answer_({{"release", verdict->message.text}, {"pause_ms", pause_ms}});
+    const Nanos paused = loop_.now() - phase_since_;
+    LFS_LOG(info,
+            "release {} has taken over after a pause of {} ms",
+            verdict->message.text,
+            paused / kMillisecond);
+    if (answer_) answer_(upgrade_result(verdict->message.text, paused));
     _exit(0);  // any clean-up would act on the successor's session and mount
+}
+
+// --- in the successor
+
+void LiveUpgrade::inherit(const wire::SavedMountT& state) {
+    if (state.upgrade_request.size() < sizeof(fuse_in_header) + sizeof(fuse_getxattr_in)) return;
+    request_ = state.upgrade_request;
+    phase_since_ = state.paused_at_ns;
+}
+
+void LiveUpgrade::answer_inherited(const std::function<void(iovec*, int)>& send) {
+    const Bytes request = std::exchange(request_, {});
+    if (request.empty()) return;
+    std::string text = upgrade_result(own_release().name, loop_.now() - phase_since_).compact();
+    const bool fits = text.size() <= get_le<uint32_t>(&request[sizeof(fuse_in_header)]);
+    if (!fits) text.clear();
+    fuse_out_header header = {static_cast<uint32_t>(sizeof header + text.size()),
+                              fits ? 0 : -ERANGE,
+                              header_of(request).unique};
+    iovec parts[] = {{&header, sizeof header}, {text.data(), text.size()}};
+    send(parts, static_cast<int>(std::size(parts)));
 }
 
 // --- failures

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// LiveUpgrade: the old client's part in replacing itself (docs/design/HANDOVER.md).
+// LiveUpgrade: one client hands the mount over to the next (docs/design/HANDOVER.md).
 //
 //   starting   the guard executes the installed program, which checks its options
 //   preparing  the kernel's cached names expire, and data is written back
@@ -7,8 +7,12 @@
 //              served, and it tries again with more patience
 //
 // It then blocks its loop, sends its state, and exits or continues by the guard's verdict.
+// Both clients answer the request for the upgrade, and the kernel takes the first reply: the old
+// one may die after the verdict, and a successor of release 0.2.0 does not answer.
 // single-thread: the loop.
 #pragma once
+
+#include <sys/uio.h>
 
 #include <deque>
 #include <string>
@@ -28,10 +32,15 @@ public:
 
     LiveUpgrade(Loop& loop, Session& session, GuardLink& guard);
 
-    void start(const std::string& options, Answer answer);
+    void start(const std::string& options, Bytes request, Answer answer);
     void start_for_guard();  // of a shared mount, which repeats its signal until this takes effect
     bool holds(View request);  // true: it has kept a copy, and the request is not to be served now
     void end();                // the mount is stopping
+
+    // --- in the successor
+    void inherit(const wire::SavedMountT& state);
+    View inherited_request() const { return request_; }  // empty if there is none
+    void answer_inherited(const std::function<void(iovec*, int)>& send);
 
 private:
     enum class Phase { idle, starting, preparing, draining };
@@ -57,6 +66,7 @@ private:
     Nanos phase_since_ = 0;
     Nanos patience_ = 0;  // of this attempt to drain
     Answer answer_;       // null if the guard has asked
+    Bytes request_;       // the one to answer, as the kernel sent it
     std::deque<Held> held_;
     Timer timer_;
 };

@@ -14,6 +14,7 @@
 #include "common/base/log.h"
 #include "common/env/daemon.h"
 #include "fuse/callers/callers.h"
+#include "fuse/guard/device_gate.h"
 #include "fuse/guard/request_journal.h"
 #include "fuse/kernel/queue_lap.h"
 #include "fuse/serving/bulk_copies.h"
@@ -67,7 +68,7 @@ Session::~Session() {
 ssize_t Session::read_request(int fd, void* into, size_t size, void* user) {
     const MutableView buffer(static_cast<uint8_t*>(into), std::min(size, kReceiveBytes));
     RequestJournal* journal = static_cast<Session*>(user)->journal_.get();
-    return journal ? journal->receive(fd, buffer) : read(fd, buffer.data(), buffer.size());
+    return journal ? journal->receive(fd, buffer) : read_through_gate(fd, {{into, buffer.size()}});
 }
 
 // The kernel may keep names for long only if it was seen to give one back.
@@ -98,6 +99,8 @@ void Session::serve(const Task& usable) {
         // Also an ACL from a crashed client. On a new mount the kernel would discard the reply to a
         // first GETATTR, and refuse its caller because the root has no mode yet.
         if (is_successor_) forget_attributes(vfs_.root());
+        upgrade_.answer_inherited(
+            [&](iovec* parts, int count) { write_reply(device, parts, count, this); });
         for (Bytes& request : std::exchange(inherited_, {})) dispatch(request);
         loop_.watch(device, [this] { receive(); });
         const auto kubelet = std::make_shared<KubeletWaits>(vfs_, options_);

@@ -12,6 +12,7 @@
 #include "client/mount.h"
 #include "common/base/log.h"
 #include "common/base/release.h"
+#include "fuse/guard/device_gate.h"
 #include "fuse/guard/request_journal.h"
 #include "fuse/kernel/kernel_connection.h"
 #include "fuse/kernel/kernel_mount.h"
@@ -22,13 +23,11 @@ namespace {
 
 using LedgerRecord = client::CrashLedger::Record;
 
-// A guard keeps only one file for its client, so a journal precedes the ledger in it.
-size_t ledger_offset(const InitFlags& flags) {
-    return flags.resends() ? 0 : RequestJournal::kBytes;
-}
+// A guard keeps only one file for its client, so a journal and the gate precede the ledger in it.
+size_t gate_offset(const InitFlags& flags) { return flags.resends() ? 0 : RequestJournal::kBytes; }
+size_t ledger_offset(const InitFlags& flags) { return gate_offset(flags) + kDeviceGateBytes; }
 
 std::span<LedgerRecord> ledger_records(const SharedMemory& memory, const InitFlags& flags) {
-    if (memory.bytes().size() < ledger_offset(flags)) return {};
     const MutableView bytes = memory.bytes().subspan(ledger_offset(flags));
     return {reinterpret_cast<LedgerRecord*>(bytes.data()), bytes.size() / sizeof(LedgerRecord)};
 }
@@ -123,6 +122,7 @@ ssize_t Session::write_reply(int fd, iovec* parts, int count, void* user) {
     const bool is_first = !self->init_answered_;
     if (is_first) self->init_answered_ = true;  // later, other threads read it
     if (!is_first || count < 2) {
+        pass_device_gate();
         const ssize_t sent = send_reply(fd, parts, count);
         const int error = errno;
         const uint64_t unique = static_cast<const fuse_out_header*>(parts[0].iov_base)->unique;
@@ -174,6 +174,9 @@ void Session::start_notifier() {
 
 Result<wire::SavedMountT> Session::recover(OwnedFd ledger) {
     LFS_ASSIGN(const SharedMemory memory, SharedMemory::map(std::move(ledger)));
+    if (memory.bytes().size() < ledger_offset(init_flags_))
+        return Status(Errc::corrupt, "the crashed client's ledger is truncated");
+    close_device_gate(memory.bytes().subspan(gate_offset(init_flags_)));
     LFS_ASSIGN(wire::SavedClientT saved,
                client::CrashLedger::read(ledger_records(memory, init_flags_)));
     wire::SavedMountT state;
@@ -192,6 +195,7 @@ Result<wire::SavedMountT> Session::recover(OwnedFd ledger) {
 void Session::restore(wire::SavedMountT& state) {
     is_successor_ = true;
     alive_at_ = state.client->alive_at_ns;
+    upgrade_.inherit(state);
     if (state.nodes) known_nodes_.restore(*state.nodes);
     for (const auto& request : state.requests) {
         if (request->bytes.size() >= sizeof(fuse_in_header))
@@ -203,11 +207,14 @@ Status Session::create_ledger_memory() {
     const size_t size =
         ledger_offset(init_flags_) + client::CrashLedger::kFirstRecords * sizeof(LedgerRecord);
     LFS_ASSIGN(SharedMemory memory, SharedMemory::create("lumeofs-ledger", size));
+    // The ledger's own mapping moves when it grows.
+    LFS_ASSIGN(SharedMemory gate, SharedMemory::map(OwnedFd::copy_of(memory.fd())));
+    install_device_gate(std::move(gate), gate_offset(init_flags_));
     if (!init_flags_.resends()) {
-        // The ledger's own mapping moves when it grows.
         LFS_ASSIGN(SharedMemory fixed, SharedMemory::map(OwnedFd::copy_of(memory.fd())));
         journal_ = std::make_unique<RequestJournal>(std::move(fixed));
         for (const Bytes& request : inherited_) journal_->add(request);
+        if (!upgrade_.inherited_request().empty()) journal_->add(upgrade_.inherited_request());
     }
     ledger_memory_ = std::move(memory);
     return {};

@@ -67,9 +67,10 @@ def mount(workplace, preload_for):
     sh(f"chmod 755 {top}/{name} && sync {top}/{name}")
     numbers, mounts = itertools.count(), []
 
-    def start(kernel, in_container=False, options=""):
+    def start(kernel, in_container=False, options="", preload=""):
         mounts.append(Mount(workplace / f"{name}-{next(numbers)}", f"{hosts}:/{name}",
-                            preload_for(kernel), AS_IN_CONTAINER if in_container else [], options))
+                            f"{preload} {preload_for(kernel)}",
+                            AS_IN_CONTAINER if in_container else [], options))
         return mounts[-1]
 
     yield start

@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import errno
 import fcntl
+import json
 import mmap
 import os
 import re
@@ -103,3 +104,51 @@ def test_queries_continue_and_changes_fail_and_no_page_is_lost_silently(mount, k
         (client.path / "m").read_bytes()
     sh(f"{BUILD}/bin/lumeofs sync {client.path}", "were lost", 1)
     assert until(lambda: sh(f"cat {client.path}/m")) == CONTENT.decode()
+
+
+@pytest.fixture(scope="session")
+def crash_points(workplace):
+    library = workplace / "crash_points.so"
+    sh(f"""cc -shared -fPIC '-DMARKS="{workplace}"' -o {library} """
+       f"{Path(__file__).parent}/crash_points.c")
+    return library
+
+
+def result_of(client, call, *arguments):
+    """No signal ends a stranded request, so a timeout aborts the connection."""
+    future = concurrent.futures.ThreadPoolExecutor(1).submit(call, *arguments)
+    if concurrent.futures.wait([future], 120).not_done:
+        client.process.kill()
+        pytest.fail("the request has got no reply")
+    return future.result()
+
+
+@pytest.mark.parametrize("kernel", ["running", "6.1"])
+@pytest.mark.parametrize("death", ["exit", "fault"])
+def test_a_request_that_a_dying_client_reads_is_answered(mount, crash_points, kernel, death):
+    client = mount(kernel, preload=crash_points)
+    client.await_log("is mounted on")
+    await_earlier_requests(client)
+    mark = crash_points.with_name(death)
+    mark.touch()
+    while mark.exists():
+        result_of(client, await_earlier_requests, client)
+    client.await_log("and is restarted")
+
+
+@pytest.mark.parametrize("kernel", ["running", "6.1"])
+def test_an_upgrade_is_answered_if_its_clients_die(mount, crash_points, kernel):
+    def upgrade(victims, status):
+        mark = crash_points.with_name(victims)
+        mark.touch()
+        try:
+            command = f"{BUILD}/bin/lumeofs upgrade mount {client.path} --json"
+            return json.loads(result_of(client, sh, command, "", status))["items"][0]
+        finally:
+            mark.unlink()
+
+    client = mount(kernel, preload=crash_points)
+    assert upgrade("old", 0).keys() == {"mount", "release", "pause_ms"}
+    assert "and is restarted" not in client.log.read_text()
+    assert upgrade("both", 1)["error"] == os.strerror(errno.EIO)
+    client.await_log("and is restarted")

@@ -2,6 +2,7 @@
 // The parts that let one lumeofs-fuse process continue the mount of another.
 #include <doctest/doctest.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -9,11 +10,13 @@
 
 #include <csignal>
 #include <cstring>
+#include <fstream>
 #include <string>
 #include <thread>
 
 #include "common/base/prng.h"
 #include "fuse/guard/client_process.h"
+#include "fuse/guard/device_gate.h"
 #include "fuse/kernel/device.h"
 #include "fuse/kernel/mount_options.h"
 
@@ -109,6 +112,34 @@ TEST_CASE("the guard sees the end of a client's main thread while another thread
     process->signal(SIGKILL);
     process->await_exit();
     CHECK_FALSE(link.await({GuardLink::Kind::ready}).has_value());
+}
+
+TEST_CASE("a client neither reads nor replies once its gate is closed") {
+    for (const bool reads : {true, false}) {
+        Result<ClientProcess> process = ClientProcess::fork_to([reads](OwnedFd) -> int {
+            Result<SharedMemory> memory = SharedMemory::create("gate", kDeviceGateBytes);
+            const MutableView gate = memory->bytes();
+            install_device_gate(std::move(*memory), 0);
+            close_device_gate(gate);
+            reads ? void(read_through_gate(-1, {})) : pass_device_gate();
+            _exit(0);
+        });
+        REQUIRE(process.is_ok());
+        std::string pid, name, state;
+        for (; state != "S" && state != "Z"; poll(nullptr, 0, 1))
+            std::ifstream("/proc/" + std::to_string(process->pid()) + "/stat") >> pid >> name >>
+                state;
+        process->signal(SIGKILL);
+        CHECK(process->await_exit() == 128 + SIGKILL);
+    }
+}
+
+TEST_CASE("only a request for attributes is abandoned with EIO") {
+    constexpr uint32_t kStatxOpcode = 52;
+    RawRequest<fuse_getattr_in> request;
+    CHECK(request.read(FUSE_GETATTR, 2).if_abandoned == Errc::io);
+    CHECK(request.read(kStatxOpcode, 2).if_abandoned == Errc::io);
+    CHECK(request.read(FUSE_LOOKUP, 2).if_abandoned == Errc::intr);
 }
 
 TEST_CASE("a damaged or newer state is refused") {

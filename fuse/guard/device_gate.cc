@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fuse/guard/device_gate.h"
+
+#include <poll.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <cerrno>
+#include <csignal>
+#include <utility>
+
+namespace lumeofs::fusefs {
+namespace {
+
+constexpr pid_t kGateClosed = 1 << 30;  // above every thread ID
+
+struct DeviceGate {
+    std::atomic<pid_t> state;  // the reading thread or 0, and kGateClosed
+    pid_t process;
+};
+static_assert(sizeof(DeviceGate) <= kDeviceGateBytes && std::atomic<pid_t>::is_always_lock_free);
+
+const SharedMemory* volatile g_gate_memory = nullptr;  // it stays mapped, for the signal handler
+std::atomic<DeviceGate*> g_own_gate = nullptr;
+
+void close_gate(DeviceGate& gate) {
+    for (;; poll(nullptr, 0, 1)) {
+        const pid_t reader = gate.state.fetch_or(kGateClosed) & ~kGateClosed;
+        if (reader == 0 || reader == gettid()) break;
+        if (tgkill(gate.process, reader, 0) != 0 && errno == ESRCH) break;
+    }
+    gate.state = kGateClosed;
+}
+
+}  // namespace
+
+void install_device_gate(SharedMemory memory, size_t offset) {
+    auto* const gate = reinterpret_cast<DeviceGate*>(&memory.bytes()[offset]);
+    gate->process = getpid();
+    g_gate_memory = new SharedMemory(std::move(memory));
+    g_own_gate = gate;
+}
+
+void close_device_gate(MutableView gate) {
+    close_gate(*reinterpret_cast<DeviceGate*>(gate.data()));
+}
+
+void close_own_device_gate() {
+    if (DeviceGate* const gate = g_own_gate) close_gate(*gate);
+}
+
+void pass_device_gate() {
+    DeviceGate* const gate = g_own_gate;
+    // Unlike a load, this orders the ledger's earlier changes before the closing.
+    while (gate != nullptr && (gate->state.fetch_add(0) & kGateClosed) != 0) pause();
+}
+
+// A crashing thread waits for this one, so the device must be non-blocking, and no lock is taken.
+ssize_t read_through_gate(int device, std::initializer_list<iovec> parts) {
+    const auto count = static_cast<int>(parts.size());
+    DeviceGate* const gate = g_own_gate;
+    if (gate == nullptr) return readv(device, parts.begin(), count);
+    static thread_local const pid_t thread = gettid();
+    for (pid_t idle = 0; !gate->state.compare_exchange_strong(idle, thread); idle = 0)
+        poll(nullptr, 0, 1);
+    const ssize_t size = readv(device, parts.begin(), count);
+    gate->state &= kGateClosed;
+    return size;
+}
+
+}  // namespace lumeofs::fusefs
