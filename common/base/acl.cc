@@ -64,6 +64,15 @@ Acl Acl::with_mode(uint32_t mode) const {
     return acl;
 }
 
+bool Acl::grant_to_group(uint16_t bits) {
+    for (Entry& entry : entries_) {
+        if (entry.tag != kOwnGroup || (entry.bits & bits) == bits) continue;
+        entry.bits |= bits;
+        return true;
+    }
+    return false;
+}
+
 bool Acl::allows(uint32_t wanted,
                  uint32_t uid,
                  uint32_t group,

@@ -25,6 +25,8 @@ public:
     bool is_only_mode() const { return entries_.size() == 3; }
     uint32_t mode() const;
     Acl with_mode(uint32_t mode) const;
+    // Adds permissions to the entry of the file's group, not to the mask. False: it has them all.
+    bool grant_to_group(uint16_t bits);
     // For a user who is not the owner. `group`: that of the file.
     bool allows(uint32_t wanted,
                 uint32_t uid,

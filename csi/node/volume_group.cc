@@ -3,8 +3,6 @@
 
 #include <dirent.h>
 #include <fcntl.h>
-#include <linux/posix_acl.h>
-#include <linux/posix_acl_xattr.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -16,7 +14,7 @@
 #include <vector>
 
 #include "common/admin/figures.h"
-#include "common/base/bytes.h"
+#include "common/base/acl.h"
 #include "csi/node/host_mounts.h"
 
 namespace lumeofs::csi {
@@ -40,20 +38,17 @@ bool suits_group(const struct stat& file, gid_t group) {
 // False with errno. With an ACL, the mode's group bits are only the mask of the group's own entry.
 bool widen_group_entry(int fd, const char* name, uint16_t rights) {
     const std::string path = descriptor_path(fd);
-    ssize_t size = getxattr(path.c_str(), name, nullptr, 0);
-    Bytes acl(size > 0 ? static_cast<size_t>(size) : 0);
-    if (size > 0) size = getxattr(path.c_str(), name, acl.data(), acl.size());
+    Bytes value(Acl::kBytesMax);
+    const ssize_t size = getxattr(path.c_str(), name, value.data(), value.size());
     if (size < 0) return errno == ENODATA || errno == EOPNOTSUPP;
-    acl.resize(static_cast<size_t>(size));
-    constexpr size_t kEntry = sizeof(posix_acl_xattr_entry);
-    for (size_t at = sizeof(posix_acl_xattr_header); at + kEntry <= acl.size(); at += kEntry) {
-        uint8_t* const field = &acl[at + offsetof(posix_acl_xattr_entry, e_perm)];
-        const auto granted = get_le<uint16_t>(field);
-        if (get_le<uint16_t>(&acl[at]) != ACL_GROUP_OBJ || (granted & rights) == rights) continue;
-        put_le(field, static_cast<uint16_t>(granted | rights));
-        return setxattr(path.c_str(), name, acl.data(), acl.size(), 0) == 0;
+    std::optional<Acl> acl = Acl::parse({value.data(), static_cast<size_t>(size)});
+    if (!acl) {
+        errno = EINVAL;
+        return false;
     }
-    return true;
+    if (!acl->grant_to_group(rights)) return true;
+    value = acl->bytes();
+    return setxattr(path.c_str(), name, value.data(), value.size(), 0) == 0;
 }
 
 // False with errno. A change of group clears setuid, which the mode then restores.
