@@ -2,6 +2,7 @@
 #include "metad/jobs/trees/tree_jobs.h"
 
 #include "metad/jobs/trees/tree_run.h"
+#include "metad/namespace/records/write_fence.h"
 #include "metad/service/namespace_service.h"
 
 namespace lumeofs::metad {
@@ -14,12 +15,14 @@ TreeJobs::TreeJobs(const JobContext& context) : parts_(context.parts) {
 }
 
 void TreeJobs::tick() {
-    std::erase_if(runs_, [](const auto& entry) { return entry.second->has_ended(); });
+    // Lifting the write fence reopens jobs that ended behind it.
+    if (std::erase_if(runs_, [](const auto& entry) { return entry.second->has_ended(); }) > 0)
+        has_new_job_ = true;
     StateMachine& state = parts_.leader.state;
     std::vector<wire::TreeJobT> jobs;
     if (has_new_job_ &&
         state.try_read([&] { jobs = state.tree_jobs(); }, lifetime_.guard([this] { tick(); }))) {
-        has_new_job_ = false;
+        has_new_job_ = !jobs.empty() && record::WriteFence::exists(parts_.leader.records());
         for (const wire::TreeJobT& job : jobs) {
             if (job.ended_ns == 0 && !runs_.contains(job.id))
                 runs_[job.id] = std::make_shared<TreeRun>(parts_, job.id, running_);

@@ -6,6 +6,7 @@
 #include "common/base/log.h"
 #include "common/base/text.h"
 #include "metad/namespace/records/tree_job.h"
+#include "metad/namespace/records/write_fence.h"
 #include "metad/service/namespace_service.h"
 #include "metad/service/old_metadata.h"
 
@@ -98,7 +99,9 @@ void TreeRun::advance() {
     if (job_.errc == 0 && failure_.is_ok()) failure_ = check_rights();
     if (job_.errc == 0 && !failure_.is_ok()) return stop(failure_);
     if (job_.errc != 0 && job_.staging == 0) return end();
-    if (job_.errc != 0 && !std::exchange(is_undoing_, true)) {
+    const bool is_fence_lifted =
+        failure_.code() == Errc::rofs && !record::WriteFence::exists(leader_.records());
+    if (job_.errc != 0 && (!std::exchange(is_undoing_, true) || is_fence_lifted)) {
         walk_.reset();
         failure_ = {};
     }
@@ -199,7 +202,11 @@ void TreeRun::end() {
     batch.ends = true;
     if (is_undoing_ && leader_.state.place_of(InodeId{job_.staging})) {
         batch.skipped = 1;
-        batch.skipped_paths = {staging + ": the unfinished clone could not be removed"};
+        batch.errc = static_cast<uint16_t>(failure_.code());
+        const char* const fate = failure_.code() == Errc::rofs
+                                     ? "will be removed when the volume is writable"
+                                     : "could not be removed";
+        batch.skipped_paths = {staging + ": the unfinished clone " + fate};
     } else if (walk_ && !is_undoing_) {
         batch.skipped = walk_->skipped;
         batch.skipped_paths = walk_->skipped_paths;

@@ -262,6 +262,10 @@ Reply apply_tree_batch(OpContext& ctx, const wire::TreeBatchT& op) {
     if (ctx.session) return reply_error(Errc::perm);
     std::optional<wire::TreeJobT> job = load_tree_job(ctx.t, op.job);
     if (!job || job->ended_ns != 0) return reply_error(Errc::noent);
+    // The fence that stopped the removal of a clone is gone, so nothing would reopen the job.
+    if (op.ends && static_cast<Errc>(op.errc) == Errc::rofs &&
+        !ctx.t.directives.has(wire::DirectiveKind::write_fence, {}))
+        return reply_error(Errc::again);
     if (job->snapshot == 0) job->snapshot = op.snapshot;
     Reply reply = op.steps.empty() ? Reply() : TreeSteps(ctx, *job).apply_all(op);
     if (reply.errc != 0) return reply;

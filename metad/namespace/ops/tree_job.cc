@@ -128,6 +128,17 @@ void save_tree_job(Tables& t, const wire::TreeJobT& job) {
                        .word = std::string(as_text(wire::encode<wire::TreeJob>(job)))});
 }
 
+void reopen_unfinished_clones(Tables& t, Nanos fenced_ns) {
+    for (wire::TreeJobT& job : load_tree_jobs(t, 0)) {
+        if (job.errc == 0 || job.staging == 0 || job.ended_ns < fenced_ns) continue;
+        const record::JobTree tree = record::tree_of(job);
+        const std::optional<DentryRow> entry = t.dentries.load(tree.parent, tree.name);
+        if (!entry || entry->ino != tree.top) continue;
+        job.ended_ns = 0;
+        save_tree_job(t, job);
+    }
+}
+
 Reply get_tree_jobs(Tables& t, const wire::CallerT& caller, const wire::GetTreeJobsT& op) {
     std::vector<Json> items;
     for (const wire::TreeJobT& job : load_tree_jobs(t, op.job)) {

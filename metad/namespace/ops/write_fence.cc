@@ -10,6 +10,7 @@
 #include "metad/namespace/mirror_state.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/ops/revert.h"
+#include "metad/namespace/ops/tree_job.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
@@ -31,7 +32,9 @@ void switch_write_fence(OpContext& ctx, bool on) {
     wire::ApplyDirectiveT fence;
     fence.kind = wire::DirectiveKind::write_fence;
     fence.withdraw = !on;
-    if (ctx.t.directives.has(fence.kind, {}) != on) direct(ctx, fence);
+    if (ctx.t.directives.has(fence.kind, {}) == on) return;
+    if (!on) reopen_unfinished_clones(ctx.t, write_fence_since(ctx.t));
+    direct(ctx, fence);
 }
 
 static Reply set_write_fence(OpContext& ctx, const wire::SetWriteFenceT& op) {

@@ -213,6 +213,18 @@ TEST_CASE_FIXTURE(JobCluster, "tree job: a clone that stops leaves nothing behin
     configure("DELETE", "/snapshots", {{"path", "/top"}, {"name", snapshot_names().at(0)}});
     CHECK(outcome().ends_with("its snapshot was deleted"));
     check_clean();
+    // The fence is lifted before the removal, during its refusal, and after the job's end.
+    for (const Nanos fenced : {50 * kMillisecond, 170 * kMillisecond, 5 * kSecond}) {
+        start(JobKind::clone, "/to");
+        await_progress(1);
+        configure("POST", "/synceronly", {{"enable", true}});
+        cluster.run_for(fenced);
+        if (fenced > kSecond) CHECK(outcome().find("will be removed") != std::string::npos);
+        CHECK(b.entries(b.ino("/to")).size() == 1);
+        configure("POST", "/synceronly", {{"enable", false}});
+        CHECK(outcome() == std::string("failed; ") + errc_text(Errc::rofs));
+        check_clean();
+    }
     configure("PUT", "/policy", {{"path", "/to"}, {"policy", "replica:2"}});
     CHECK(run(JobKind::clone, "/to").starts_with("declined"));
     check_clean();
