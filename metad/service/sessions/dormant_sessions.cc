@@ -59,7 +59,8 @@ void DormantSessions::on_silent(SessionId id) {
     if (!session) return;
     if (leader_.leases.is_dormant(id)) {
         // A mutation that is still waiting must not commit after a lock has passed on.
-        if (session->outage.hung_up && session->in_flight.empty() && !fencing_.is_proposing(id))
+        if (session->in_flight.empty() && !fencing_.is_proposing(id) &&
+            hooks_.has_forfeited(*session))
             park(id);
         return;
     }

@@ -8,10 +8,9 @@
 // requests. If its connection has closed, a request for one of its locks makes it dormant as soon
 // as its lease time is over.
 //
-// It is *parked* if its process seems dead after kSessionTimeout, or the leader changes. It then
+// It is *parked* if it forfeits its open files (orphan_keeper.h), or the leader changes. It then
 // leaves the registry and keeps only its slots and inode numbers. On its return the client reclaims
 // its files (client/coherence/leases.h), and the locks of all files that were not taken meanwhile.
-// Its unlinked files stay (orphan_keeper.h).
 //
 // A file is recorded as taken before its locks pass on. An Attach that claims them is refused, so
 // the client has withdrawn what they guarded (client/ops/lock_fence.h) before it can send anything.
@@ -39,6 +38,7 @@ public:
     struct Hooks {  // into SessionService
         Task tick_sessions;
         std::function<void(SessionId)> evict;
+        std::function<bool(const LiveSession&)> has_forfeited;
     };
 
     DormantSessions(Leader& leader, LockService& locks, SessionFencing& fencing, Hooks hooks)

@@ -40,13 +40,13 @@ void OrphanKeeper::note_successor(SessionId id) {
     for (const auto& one : dormant_.parked()) compare(one.second);
 }
 
-bool OrphanKeeper::has_forfeited(const LiveSession& parked) const {
-    if (!parked.outage.hung_up) return false;
+bool OrphanKeeper::has_forfeited(const LiveSession& dormant) const {
+    if (!dormant.outage.hung_up) return false;
     if (is_out_of_space_) return true;
-    const auto replaced = replaced_at_.find(parked.id);
-    if (replaced != replaced_at_.end() && replaced->second >= parked.last_renewed) return true;
+    const auto replaced = replaced_at_.find(dormant.id);
+    if (replaced != replaced_at_.end() && replaced->second >= dormant.last_renewed) return true;
     // Other clients have no successor, and their orphans are transfers that can be repeated.
-    const auto row = leader_.state.session(parked.id);
+    const auto row = leader_.state.session(dormant.id);
     return !row || !row->mount.starts_with('/');
 }
 
@@ -85,8 +85,8 @@ void OrphanKeeper::tick() {
     std::erase_if(replaced_at_, [this](const auto& one) {
         return !leader_.sessions.contains(one.first) && !dormant_.parked().contains(one.first);
     });
-    is_out_of_space_ =
-        !dormant_.parked().empty() && has_no_space_left(leader_) && !awaits_freed_space(leader_);
+    is_out_of_space_ = record::DormantSession::any(leader_.records()) &&
+                       has_no_space_left(leader_) && !awaits_freed_space(leader_);
     const Nanos now = leader_.loop.now();
     const InodeId after = cursor_;
     const std::vector<InodeId> page = leader_.state.orphans(after, kOrphansLookedAt);

@@ -5,8 +5,8 @@
 // A file is freed only after a second without openers: a client that has just looked up a name that
 // a rename replaced may be about to open it. Its quotas get the space back at the close.
 //
-// A reset connection does not prove that a mount has died. Its holds last until its session ends,
-// its host mounts the same directory again, or the cluster is full and has no trash left.
+// A reset connection does not prove that a mount has died. It *forfeits* its opens and holds only
+// when its host mounts the same directory again, or the cluster is full and has no trash left.
 // single-thread: the metad loop.
 #pragma once
 
@@ -32,9 +32,9 @@ public:
     bool defers(const Task& go);
     // A new session replaces those of its mount point that have hung up.
     void note_successor(SessionId id);
+    bool has_forfeited(const LiveSession& dormant) const;
 
 private:
-    bool has_forfeited(const LiveSession& parked) const;
     bool may_have_open(SessionId id, InodeId ino) const;
     bool compare_holds(InodeId ino, wire::ApplyFreeOrphansT* command) const;  // true: it is held
     void propose(wire::ApplyFreeOrphansT command, InodeId page_after);

@@ -91,7 +91,9 @@ private:
         leader_,
         locks_,
         fencing_,
-        {.tick_sessions = [this] { tick(); }, .evict = [this](SessionId id) { evict(id, [] {}); }}};
+        {.tick_sessions = [this] { tick(); },
+         .evict = [this](SessionId id) { evict(id, [] {}); },
+         .has_forfeited = [this](const LiveSession& one) { return orphans_.has_forfeited(one); }}};
     LoanRecalls loans_{leader_, fencing_};
     OrphanKeeper orphans_{leader_, dormant_};
     FileLeases files_{leader_, locks_, memory_, gates_, directories_, hold_back_, fencing_};

@@ -259,6 +259,29 @@ TEST_CASE_FIXTURE(SmallCluster, "a reset connection alone frees no unlinked file
     CHECK(!leader().state.inode(file.attr.ino));
 }
 
+TEST_CASE_FIXTURE(SmallCluster, "a mount keeps an open file that is unlinked long after a reset") {
+    ClientOptions options;
+    options.mount_path = "/mnt";
+    auto holder = std::make_unique<Namer>(cluster, 21, options);
+    const InodeId ino = client.written("f", pattern(1, 100'000));
+    const HandleId handle = holder->open(ino, 0)->handle;
+    holder->cut_off();
+    cluster.run_for(45 * kSecond);
+    REQUIRE(client.unlink(kRootInode, "f").is_ok());
+    cluster.run_for(10 * kSecond);
+    REQUIRE(leader().state.inode(ino));
+    CHECK(!metad::awaits_freed_space(leader()));
+    SUBCASE("it returns") {
+        holder->join_again();
+        CHECK(*holder->read(handle, 0, 100'000) == pattern(1, 100'000));
+        CHECK(holder->close(handle).is_ok());
+    }
+    SUBCASE("its host mounts again") { holder = std::make_unique<Namer>(cluster, 22, options); }
+    SUBCASE("the cluster fills up") { leave({10, 10, 10}); }
+    cluster.run_for(10 * kSecond);
+    CHECK(!leader().state.inode(ino));
+}
+
 TEST_CASE_FIXTURE(SmallCluster, "a restore does not follow temporary files to earlier deletions") {
     fill_trash(1, 100);
     for (const char* name : {"a", "b", "c"}) {
