@@ -172,6 +172,26 @@ bool has_open(pid_t pid, dev_t device, uint64_t ino) {
     });
 }
 
+// "FROM-TO rw-s OFFSET MAJOR:MINOR INODE PATH"
+bool has_writable_mapping(pid_t pid, dev_t device, uint64_t ino) {
+    std::ifstream maps = about(pid, "maps");
+    for (std::string line; std::getline(maps, line);) {
+        std::istringstream fields(line);
+        std::string skipped, mode;
+        unsigned high = 0, low = 0;
+        char colon = 0;
+        uint64_t number = 0;
+        fields >> skipped >> mode >> skipped >> std::hex >> high >> colon >> low >> std::dec >>
+            number;
+        if (fields && makedev(high, low) == device && number == ino && mode[1] == 'w' &&
+            mode.ends_with('s'))
+            return true;
+    }
+    return false;
+}
+
+bool send_bus_error(pid_t thread) { return syscall(SYS_tkill, thread, SIGBUS) == 0; }
+
 // "NUMBER DESCRIPTOR COMMAND …", or "running" if it has not fallen asleep yet. An unknown caller
 // counts as a process, because a needless EDEADLK does less harm than a wait without end.
 bool waits_as_process(pid_t pid) {

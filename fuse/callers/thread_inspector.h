@@ -23,11 +23,17 @@ public:
     void find_call(pid_t thread, const std::function<void(SystemCall)>& done) {
         client::is_unidentified(thread) ? done({}) : inspect(call_of, thread, done);
     }
+    void find_writable_mapping(pid_t thread,
+                               dev_t device,
+                               uint64_t ino,
+                               const std::function<void(bool)>& done) {
+        inspect([=](pid_t pid) { return has_writable_mapping(pid, device, ino); }, thread, done);
+    }
     InspectionChoice& choice() { return choice_; }
 
 private:
-    template <typename T>
-    void inspect(T (*read)(pid_t), pid_t thread, const std::function<void(T)>& done) {
+    template <typename Read, typename T>
+    void inspect(Read read, pid_t thread, const std::function<void(T)>& done) {
         const auto found = std::make_shared<T>();
         const auto job = jobs_.emplace(jobs_.end());
         *job = threads_.start([read, found, thread] { *found = read(thread); },

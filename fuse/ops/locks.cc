@@ -3,6 +3,8 @@
 // directories.
 #include <sys/file.h>
 
+#include "client/mount.h"
+#include "common/base/log.h"
 #include "fuse/ops/ops.h"
 
 namespace lumeofs::fusefs {
@@ -17,12 +19,40 @@ Lock lock_from(const struct flock& range) {
     return lock;
 }
 
+// An unlock publishes the stores into a mapping, but programs such as SQLite ignore its result and
+// report a commit. The mapping of a lost file raises SIGBUS at its next use; U6 raises it now.
+void answer_unlock(const RequestPtr& request, client::HandleId handle, const Status& status) {
+    Session& s = request->session();
+    const client::HandlePtr file = s.vfs().parts().handle(handle);
+    if (!file || !file->may_map() || !file->inode || !file->inode->lost || s.stopping())
+        return request->error(status);
+    const pid_t thread = request->caller().pid;
+    const uint64_t ino = s.vfs().shown_number(file->ino).value;
+    s.inspector().find_writable_mapping(thread, s.device(), ino, [=](bool is_mapped) {
+        if (request->session().stopping()) return;
+        if (!is_mapped) return request->error(status);
+        const bool is_sent = send_bus_error(thread);
+        LFS_LOG(error,
+                "thread {} unlocks inode {}, whose mapped changes may be lost: {}",
+                thread,
+                ino,
+                is_sent ? "it gets SIGBUS" : "this mount may not send it SIGBUS");
+        request->error(Status(Errc::io));
+    });
+}
+
 void ask_for_lock(fuse_req_t req, const fuse_file_info& info, Lock lock, LockWish wish) {
     Session& s = session_of(req);
     lock.owner = info.lock_owner;
     s.run(req, "lock", [&](RequestPtr r) {
         const int32_t thread = r->caller().pid;
         lock.pid = client::is_unidentified(thread) ? thread : r->facts().lock_pid;
+        if (lock.type == LockType::none && wish != LockWish::test) {
+            const auto unlocked = [r, handle = info.fh](const Result<Lock>& result) {
+                answer_unlock(r, handle, result ? Status() : result.status());
+            };
+            return s.vfs().lock(r->caller(), info.fh, lock, wish, unlocked);
+        }
         s.vfs().lock(r->caller(),
                      info.fh,
                      lock,

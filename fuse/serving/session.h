@@ -97,6 +97,7 @@ public:
     client::CrashLedger* ledger() { return ledger_.get(); }  // null: no restart after a crash
     void record(const Request& request);                     // in it, just before the answer
     ControlChannel* control() { return control_.get(); }     // null unless it is serving
+    ThreadInspector& inspector() { return *inspector_; }
     LiveUpgrade& upgrade() { return upgrade_; }
     SecondTries& second_tries() { return second_tries_; }
     StaleRetries& stale_retries() { return stale_retries_; }

@@ -32,6 +32,22 @@ input()
 os.write(own, b"data")
 os.fsync(own)"""
 
+# Like SQLite, it ignores the result of its unlock.
+COMMITTER = """import contextlib, fcntl, mmap, os, resource, sys
+resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+file = os.open(sys.argv[1], os.O_RDWR)
+mapping = mmap.mmap(file, 4_096, access=int(sys.argv[2]))
+fcntl.lockf(file, fcntl.LOCK_EX)
+fcntl.lockf(file, fcntl.LOCK_UN)
+fcntl.lockf(file, fcntl.LOCK_EX)
+with contextlib.suppress(TypeError):  # read-only
+    mapping[0] = 1
+print("stored", flush=True)
+input()
+with contextlib.suppress(OSError):
+    fcntl.lockf(file, fcntl.LOCK_UN)
+print("committed", flush=True)"""
+
 
 def signal_metads(lab, how):
     for name, process in lab.running.items():
@@ -177,7 +193,24 @@ def no_restart():
         assert not children_of(mount.guard.pid)
 
 
+def lost_stores():
+    """U6: only a program whose stores were meant for the file is stopped."""
+    mount = Mount("mapped")
+    programs = []
+    for access in (mmap.ACCESS_WRITE, mmap.ACCESS_READ, mmap.ACCESS_COPY):
+        os.close(synced(path := f"mapped/index{access}", bytes(8_192)))
+        programs.append(subprocess.Popen([sys.executable, "-c", COMMITTER, path, str(access)],
+                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        assert programs[-1].stdout.readline() == b"stored\n"
+    mount.kill_client()
+    ends = [(one.communicate(b"\n", 120)[0], one.returncode) for one in programs]
+    assert ends == [(b"", -signal.SIGBUS), (b"committed\n", 0), (b"committed\n", 0)], ends
+    sh("umount --internal-only mapped")
+    mount.guard.wait(60)
+
+
 def crash(lab, _):
+    lost_stores()
     no_restart()
     mount = losses(lab)
     once_only(lab, mount)
