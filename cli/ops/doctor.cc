@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <map>
+#include <set>
 
 #include "cli/ops/ops.h"
 
@@ -128,6 +129,32 @@ void look_at_disks(Visit& visit) {
     }
 }
 
+// Placement tells hosts apart by their addresses, which containers and extra interfaces defeat.
+void look_at_hosts(Visit& visit) {
+    struct Kernel {
+        std::vector<std::string> chunkds;
+        std::set<std::string> addresses, zones;
+    };
+    std::map<std::string, Kernel> kernels;
+    for (const Json& node : visit.nodes) {
+        Kernel& kernel = kernels[node["boot_id"].text()];
+        if (node["role"].text() != "chunkd") continue;
+        kernel.chunkds.push_back(node["id"].text());
+        kernel.addresses.insert(host_of(node["address"].text()));
+        kernel.zones.insert(node["zone"].text());
+    }
+    for (const auto& [boot_id, kernel] : kernels) {
+        const bool has_one_zone = kernel.zones.size() == 1 && !kernel.zones.contains("");
+        if (boot_id.empty() || kernel.addresses.size() < 2 || has_one_zone) continue;
+        // A cluster that runs entirely on one host is not expected to survive that host.
+        visit.find(kernels.size() == 1 ? kAdvice : "ZONE_SHORT",
+                   format("{} run on one host, but count as separate hosts",
+                          fmt::join(kernel.chunkds, ", ")),
+                   "Losing that host can lose all replicas of a chunk.",
+                   "give them the same \"zone\" in their configuration files, and restart them");
+    }
+}
+
 // The leader tells of it only after a day.
 void look_at_releases(Visit& visit) {
     const auto is_told = [](const Json& one) { return one["code"].text() == "VERSIONS_MIXED"; };
@@ -186,6 +213,7 @@ int doctor(Call& call) {
     auto own = call.admin().ask_all(addresses_of(known), {"GET", "/status"});
     for (size_t i = 0; i < known.size(); ++i) {
         if (own[i].is_ok()) {
+            own[i].json.set("zone", known[i]["zone"]);
             visit.nodes.push_back(own[i].json.set("address", known[i]["address"]));
         } else if (known[i]["state"].text() == "online") {
             visit.find(
@@ -198,6 +226,7 @@ int doctor(Call& call) {
     try_links(call, visit);
     probe_disks(call, visit);
     look_at_disks(visit);
+    look_at_hosts(visit);
     look_at_releases(visit);
     look_at_vip(call, visit);
     const Json found = {{"nodes", visit.nodes},

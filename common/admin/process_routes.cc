@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/admin/process_routes.h"
 
+#include <fstream>
+
 #include "common/base/log.h"
 #include "common/env/daemon.h"
 #include "common/env/profiler.h"
@@ -10,6 +12,13 @@ namespace lumeofs {
 namespace {
 
 constexpr Nanos kAnswerLeaves = 50 * kMillisecond;
+
+// Unlike the machine ID, it is equal in the containers of one host and differs in cloned images.
+std::string kernel_boot_id() {
+    std::string id;
+    std::ifstream("/proc/sys/kernel/random/boot_id") >> id;
+    return id;
+}
 
 void take_profile(Loop& loop, const ApiRequest& request, const ApiDone& done) {
     const auto seconds = request.number("seconds", 30, 1, 300);
@@ -83,6 +92,7 @@ Json process_json(const std::string& name, const Loop& loop, const HttpCompanion
     return running_json(name).merge(
         {{"clock_ms", loop.wall_now() / kMillisecond},
          {"host_name", start_id() == 0 ? Json() : Json(host_name())},  // 0: in a simulation
+         {"boot_id", start_id() == 0 ? Json() : Json::unless_empty(kernel_boot_id())},
          {"debug_log", log_enabled(LogLevel::debug)},
          {"certificate_expiry_seconds", expiry == 0 ? Json() : Json(expiry / kSecond)},
          {"http_address", Json::unless_empty(http ? http->address() : "")},

@@ -18,7 +18,7 @@ namespace {
 
 class ScriptedMetad {
 public:
-    ScriptedMetad() {
+    explicit ScriptedMetad(const std::string& host = "127.0.0.1") {
         reply("GET /raft/leader", R"({"leader_id": "master-1"})");
         RpcServerEvents events;
         events.on_request = [this](RpcPeer& peer, const RpcRequest& request) {
@@ -28,7 +28,7 @@ public:
         hello.role = Role::metad;
         loop_.run_and_wait([&] {
             server_.emplace(loop_, transport_, events);
-            if (server_->listen("127.0.0.1:0", hello).is_ok()) address = server_->address();
+            if (server_->listen(host + ":0", hello).is_ok()) address = server_->address();
         });
         REQUIRE(!address.empty());
     }
@@ -107,6 +107,27 @@ TEST_CASE("output: doctor fails for a problem, but not for advice or a muted pro
     metad.reply("GET /cluster/health", R"({"problems": [)" + problems + "]}");
     CHECK(metad.run(doctor) == status);
     CHECK(metad.printed("one file system holds /a, /b"));
+}
+
+TEST_CASE("output: doctor finds chunkds that share a host under different addresses") {
+    std::string boot_id = "a", zone;
+    bool is_found = false;
+    SUBCASE("without a zone") { is_found = true; }
+    SUBCASE("in one zone") { zone = "rack"; }
+    SUBCASE("of a release without boot IDs") { boot_id = ""; }
+    ScriptedMetad metad, first("127.0.0.2"), second("127.0.0.3");
+    std::vector<Json> nodes;
+    for (ScriptedMetad* node : {&metad, &first, &second}) {
+        const Json status = {{"role", "chunkd"},
+                             {"id", std::to_string(nodes.size())},
+                             {"boot_id", node == &metad ? std::string("b") : boot_id}};
+        node->reply("GET /status", status.indented());
+        nodes.push_back({{"address", node->address}, {"zone", zone}});
+    }
+    metad.reply("GET /nodes", api_list(nodes).json.indented());
+    metad.reply("GET /cluster/health", R"({"problems": []})");
+    CHECK(metad.run(doctor) == (is_found ? 1 : 0));
+    CHECK(metad.printed("1, 2 run on one host") == is_found);
 }
 
 TEST_CASE("output: nodes shows no figures of a chunkd that the leader does not hear") {
