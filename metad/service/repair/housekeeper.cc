@@ -6,6 +6,7 @@
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "metad/namespace/records/upkeep.h"
+#include "metad/placement/spread.h"
 #include "metad/service/chunks/families.h"
 #include "metad/service/chunks/member_room.h"
 
@@ -28,6 +29,25 @@ bool holds(const std::vector<NodeId>& nodes, NodeId node) {
 
 Pace::Copy repair_copy(const ChunkRow& row, NodeId target) {
     return {.from = row.members[0], .to = target, .bytes = row.length, .length = paced_length(row)};
+}
+
+// An old replica is cheap to refill, but is not worth a zone or host.
+bool has_better_spread_home(const std::vector<Candidate>& all, const ChunkRow& row, NodeId old) {
+    const FailureDomains domains(all);
+    const Crowding shared = domains.crowding(row.members, old);
+    return shared != Crowding() && std::ranges::any_of(all, [&](const Candidate& one) {
+               return one.usable && one.free_bytes >= kChunkSize && !holds(row.members, one.node) &&
+                      domains.crowding(row.members, one.node) < shared;
+           });
+}
+
+bool is_poor_target(Leader& leader,
+                    const std::vector<Candidate>& all,
+                    const ChunkRow& row,
+                    NodeId old) {
+    return std::ranges::any_of(leader.nodes.at(old).disks, &wire::DiskInfoT::slow) ||
+           leader.complaints.between(row.members[0], old, leader.loop.now()) ||
+           has_better_spread_home(all, row, old);
 }
 
 }  // namespace
@@ -183,8 +203,7 @@ std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
         if (leader_.is_decommissioning(node)) continue;
         // next_home() still picks it if there is no other.
         if (leader_.nodes.knows_removed(node, row.id) &&
-            (std::ranges::any_of(leader_.nodes.at(node).disks, &wire::DiskInfoT::slow) ||
-             leader_.complaints.between(row.members[0], node, leader_.loop.now())))
+            is_poor_target(leader_, round_.candidates, row, node))
             continue;
         if (leader_.nodes.knows_removed(node, row.id) && !leader_.nodes.find(node)->full)
             target = node;

@@ -147,6 +147,25 @@ TEST_CASE("one command removes a dead member and names its replacement") {
     CHECK(t.leader->nodes.at(NodeId{11}).orders_of(wire::OrderKind::fill_joiner) == 2);
 }
 
+TEST_CASE("repair refills an old replica only if no other server is better spread") {
+    for (const bool has_free_zone : {true, false}) {
+        KeptHouse t;
+        const ChunkId chunk = t.chunk({11, 12});  // 13 has an old replica
+        for (const uint64_t id : {12, 13, 14}) {
+            wire::ApplyNodeT node;
+            node.node = node.uuid_low = id;
+            node.role = static_cast<uint8_t>(Role::chunkd);
+            node.new_incarnation = true;
+            node.attempt = 100 + id;
+            node.zone = id == 14 && has_free_zone ? "b" : "a";
+            REQUIRE(t.fs.command(node).errc == 0);
+            t.revive(id);
+        }
+        t.joined();
+        CHECK(t.fs.sm->chunk(chunk)->joiner.value == (has_free_zone ? 14 : 13));
+    }
+}
+
 TEST_CASE("every chunkd that dies for good is replaced, not only the first") {
     KeptHouse t;
     for (uint64_t id : {14, 15, 16}) {
