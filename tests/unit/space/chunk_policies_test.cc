@@ -180,6 +180,7 @@ TEST_CASE("crowding index: only a change of zones or hosts starts a walk (I40)")
         fs.drain();
         return fs.sm->crowding().spreadable;
     };
+    fs.set(kRoot, kPolicyName, "replica:3");  // as many as the fixture places
     const uint64_t large = fs.big_file(kRoot, "large", 600 * kChunkSize);
     for (const uint64_t node : {11u, 12u}) start(node, "a");
     REQUIRE(fs.command(record::Format{3}.save()).errc == 0);
