@@ -24,6 +24,7 @@ DISK_MIB, S3_PORT = 2048, 9400
 METAD_SETTINGS = {"raft_log_max_size": "1MiB", "database_cache_size": "2MiB"}
 CHUNKD_SETTINGS = {"wal_max_size": "64MiB", "read_cache_size": "2MiB", "gc_keep_percent": 1}
 MOUNT_OPTIONS = "allow_other,cache_mb=16,read_ahead_mb=8,dirty_mb=16,metadata_cache_mb=2"
+ALLOCATOR_SETTINGS = {"TCMALLOC_MAX_TOTAL_THREAD_CACHE_BYTES": str(4 << 20)}
 UNSYNCED = b"not synced"
 
 
@@ -155,6 +156,7 @@ class Machine:
 class Site:
     def __init__(self):
         self.dir, self.bin, self.tag, self.failed_at = os.getcwd(), f"{BUILD}/bin", "", 0
+        os.environ.update(ALLOCATOR_SETTINGS)
         sh("""chmod 755 .; mount -t tmpfs run /run; ip netns attach switch 1
               ip link add bridge address 02:00:00:00:00:fe type bridge
               ip address add 10.77.0.254/24 dev bridge; ip link set bridge up

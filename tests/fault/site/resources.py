@@ -14,7 +14,8 @@ from bench.rig.soak.run import MEMORY_TOLERANCE, SPACE_TOLERANCE
 from bench.rig.soak.usage import allocated_bytes, resident_bytes
 from machines import query
 
-DISK_TOLERANCE = 0.25  # one step: a chunkd allocates 64 MiB at a time, from 264 MiB on
+# These grow in steps of 64 MiB, and may take one: a disk from 264 MiB on, the log to a spare file.
+STEP_TOLERANCES = {"ssd": 0.25, "hdd": 0.25, "raft-log": 1}
 PLACES = ["replicas on ssd", "replicas on hdd", "shards on hdd"]
 
 
@@ -80,7 +81,7 @@ class Resources:
 
     def growth(self):
         tolerances = {part.name: MEMORY_TOLERANCE for part in self.survivor.processes}
-        tolerances.update(ssd=DISK_TOLERANCE, hdd=DISK_TOLERANCE)
+        tolerances.update(STEP_TOLERANCES)
         for name in self.samples[0]:
             tolerance = tolerances.get(name, SPACE_TOLERANCE)
             if growth := excess_growth([sample[name] for sample in self.samples], tolerance):
