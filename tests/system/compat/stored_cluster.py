@@ -12,7 +12,7 @@ from pathlib import Path
 from lab import sh, until
 
 HERE = Path(__file__).resolve().parent
-RELEASES = HERE / "releases"
+RELEASES = Path(os.environ.get("LUMEO_RECORDS") or HERE / "releases")
 # The lab gives each run a private /etc, so the absolute paths inside a fixture stay valid.
 CLUSTER = Path("/etc/lumeofs/cluster")
 METADS = "127.0.0.1:19001,127.0.0.1:19002,127.0.0.1:19003"
@@ -27,6 +27,10 @@ def versions():
 
 def read_record(release, name):
     return json.loads((RELEASES / release / name).read_text())
+
+
+def format_of(release):
+    return read_record(release, "release.json")["format"]
 
 
 def write_record(release, name, entries):
@@ -76,6 +80,7 @@ def pack(release, name="cluster"):
     sh(f"rm -f {CLUSTER}/{{*.log,*.pid,daemons.json}}; cp -a --sparse=always {CLUSTER} packed")
     subprocess.run(["tar", "--sparse", "--sort=name", "-I", "xz -9", "-C", "packed",
                     "-cf", RELEASES / release / f"{name}.tar.xz", "."], check=True)
+    sh("rm -r packed")  # it has copies of the keys
 
 
 def crash():

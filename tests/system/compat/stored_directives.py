@@ -18,7 +18,7 @@ from pathlib import Path
 import stored_cluster
 from lab import sh, until
 from observed_outputs import FOLLOWER, start_mirror
-from stored_cluster import CLUSTER, MOUNT, RELEASES, cli, query, read_record, sample_data
+from stored_cluster import CLUSTER, MOUNT, RELEASES, cli, format_of, query, read_record, sample_data
 
 DATA_DIR = CLUSTER / "metad1"
 STATES = CLUSTER / "states"
@@ -28,6 +28,15 @@ import fcntl, os, signal, sys
 file = os.open(sys.argv[1] + "/" + sys.argv[1], os.O_WRONLY | os.O_CREAT)
 fcntl.flock(file, fcntl.LOCK_EX)
 os.fsync(file)
+if len(sys.argv) > 3:
+    os.chdir(sys.argv[1] + sys.argv[3])
+    unlinked = os.open("unlinked", os.O_WRONLY | os.O_CREAT)
+    os.write(unlinked, bytes(1000))
+    os.fsync(unlinked)
+    os.unlink("unlinked")
+    os.mkdir("private")
+    os.write(os.open("private/incomplete", os.O_WRONLY | os.O_CREAT), bytes(100_000))
+    os.fsync(os.open("private", os.O_RDONLY))
 os.write(file, b"unwritten")
 os.kill(int(sys.argv[2]), signal.SIGSTOP)
 print(flush=True)
@@ -61,9 +70,19 @@ def session_that_is_not_awaited():
     return {"listed": awaited, "evicted": fields(f"client evict {session}", "state")}
 
 
+# Format 3 stores these in directives of older kinds, or beside them.
+DETAILS_OF_FORMAT_3 = {
+    "dormancy_verdict": lambda: problems("severity").get("WRITER_DORMANT"),
+    "incomplete_file": lambda: problems("count").get("FILES_INCOMPLETE"),
+    "held_orphan": lambda: fields("quota list /held", "used_bytes", "used_inodes"),
+}
 # By data directory and kind. An observation may change the state after it has read it.
 EFFECTS = {
     "serving": {
+        **DETAILS_OF_FORMAT_3,
+        "exports": lambda: fields("export list", "network", "path", "access", "squash"),
+        "cluster_stop": lambda: query("api GET /cluster/stop")["since_at"],
+        "tree_job": lambda: fields("job list", "kind", "state", "path", "done", "started_at"),
         "maintenance": lambda: fields("node show datanode-3", "state", "until_at"),
         "decommission": lambda: fields("api GET /nodes/datanode-4/decommission-status",
                                        "kind", "state"),
@@ -113,7 +132,7 @@ def stored_kinds():
 
 
 def unpack_complete(release):
-    """Checks the archive against the release's schema, and returns the names of its kinds."""
+    """Checks the archive against the release's schema, and returns the names of its effects."""
     numbers = lzma.decompress((RELEASES / release / "numbers.xz").read_bytes()).decode()
     kinds = {name: int(number) for number, name in
              re.findall(r"^lumeofs.wire.DirectiveKind +(\d+) (\w+)$", numbers, re.M)}
@@ -121,7 +140,7 @@ def unpack_complete(release):
     stored = stored_kinds()
     missing = [name for name, number in kinds.items() if number not in stored]
     assert kinds and not missing, f"the record of {release} has no directive of kind {missing}"
-    return kinds.keys()
+    return {*kinds, *(DETAILS_OF_FORMAT_3 if format_of(release) >= 3 else ())}
 
 
 def has_effect(kind, found, expected):
@@ -171,31 +190,33 @@ def order_servers():
 
 
 @contextmanager
-def stalled_client(name):
-    """A mount that has stopped with a lock and unwritten data. Yields its process and session."""
+def stalled_client(name, *directory):
+    """A mount that has stopped with a lock and unwritten data. Yields its process and session.
+    In `directory`, it also has an unlinked open file, an incomplete one and borrowed inodes."""
     os.mkdir(name)
     guard = subprocess.Popen(["lumeofs-fuse", "127.0.0.1:19001", name, "-f", "-o",
                               f"norestart,key_file={CLUSTER}/mount.key"])
     until(lambda: os.path.ismount(name))
     client = int(sh(f"pgrep -P {guard.pid}"))
-    writer = subprocess.Popen([sys.executable, "-c", WRITE_AND_STOP_CLIENT, name, str(client)],
-                              stdout=subprocess.PIPE)
+    writer = subprocess.Popen([sys.executable, "-c", WRITE_AND_STOP_CLIENT, name, str(client),
+                               *directory], stdout=subprocess.PIPE)
     writer.stdout.readline()
     yield client, next(one["id"] for one in query("client list")["items"]
                        if one["mount"].endswith(name))
     writer.kill()
 
 
-def interrupt_clients():
+def interrupt_clients(*directory):
     with stalled_client("evicted") as (client, session):
         cli(f"client evict {session}")
         os.kill(client, signal.SIGCONT)
         until(lambda: "FILES_RECOVERED" in problems())
     until(lambda: sh("umount evicted") == "")
     cli("mute FILES_RECOVERED --for 1d")
-    with stalled_client("dormant") as (client, session):
+    with stalled_client("dormant", *directory) as (client, session):
         (CLUSTER / "dormant-session").write_text(session)
         until(lambda: f"session {session} does not respond" in (CLUSTER / "metad1.log").read_text())
+        time.sleep(SETTLED_SECONDS)  # the leader stores its verdict only while it is connected
         os.kill(client, signal.SIGKILL)
     sh("umount --internal-only --no-canonicalize --lazy $PWD/dormant")
 
@@ -213,7 +234,16 @@ def order_volumes():
     cli(f"backup schedule --to {CLUSTER}/backups --daily 03:30 --keep 9d")
 
 
-def store_states():
+def order_features_of_format_3():
+    sh(f"mkdir -p {MOUNT}/held {MOUNT}/template/inner")
+    cli("quota set /held --bytes 1G --inodes 10000")
+    for job in "clone -r /template /copy", "chown -R 7:8 /copy", "rm -r /copy":
+        cli(job)
+    cli("export set 127.0.0.0/8 --squash none")
+    cli("export set 10.0.7.0/24 /template --ro --squash all")
+
+
+def store_states(release):
     cli("dev stop metad1")
     sh(f"cp -a {DATA_DIR} old")
     cli("dev start metad1")
@@ -221,6 +251,8 @@ def store_states():
     cli("node maintenance datanode-3 --hours 5")
     cli("synceronly on")
     sh(f"umount {MOUNT}")
+    if format_of(release) >= 3:  # `cluster stop` would wait for the dormant writer
+        cli("""api POST /cluster/stop '{"enable": true}'""")
     cli("dev stop metad1")
     # The chunkds have seen a later term than this copy has.
     sh(f"mv {DATA_DIR} {STATES}/serving; mv old {DATA_DIR}")
@@ -236,8 +268,12 @@ def record(release):
     leave_trash_clock_behind()
     order_servers()
     order_volumes()
-    interrupt_clients()
-    store_states()
+    if format_of(release) >= 3:
+        order_features_of_format_3()
+        interrupt_clients("/held")
+    else:
+        interrupt_clients()
+    store_states(release)
     del os.environ["LD_PRELOAD"]
     stored_cluster.pack(release, "directives")
     record_effects(release)
