@@ -84,6 +84,13 @@ public:
             }
         }
         going_.resize(cluster_.clients());
+        for (size_t i = 0; wishes.forces("zones") && i < cluster_.chunkds(); ++i) {
+            cluster_.chunkd(i).configure = [zone = i](chunkd::ChunkdConfig& config) mutable {
+                config.zone = std::to_string(zone++ % 3);
+            };
+            cluster_.crash(cluster_.chunkd(i), false);
+            cluster_.start(cluster_.chunkd(i));
+        }
     }
 
     RunResult run() {

@@ -52,7 +52,7 @@ bool Wishes::forbids(const std::string& name) const {
 
 size_t Trouble::chunkds(uint64_t seed, const Wishes& wishes) {
     Prng random = Prng(seed).fork("chunkds");
-    for (const char* kind : {"dead-for-good", "one-chunkd-away", "orders", "only-moves"}) {
+    for (const char* kind : {"dead-for-good", "one-chunkd-away", "orders", "only-moves", "zones"}) {
         if (wishes.forces(kind)) return random.between(4, 5);
     }
     return random.chance(2, 3) ? 3 : random.between(4, 5);

@@ -29,6 +29,7 @@ std::vector<Trouble::Row> Trouble::with_programs(std::vector<Row> faults) {
         {"deployers", kAlone, true, &Trouble::deployers, 0},
         {"maintenance", kAlone, true, &Trouble::maintenance, 0},
         {"brief", kAlone, true, nullptr, 0},     // 5 to 10 s of dense faults, and less work
+        {"zones", kAlone, true, nullptr, 0},     // chunkds share zones, and restart in others
         {"format-2", kAlone, true, nullptr, 0},  // see format()
         {"volumes", kAlone, true, nullptr, 0},   // a run of its own: volumes.h
         {"lockers", 4, true, &Trouble::lockers, 0},
