@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/base/idle_time.h"
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
@@ -167,6 +168,7 @@ void ClosedFiles::expire(Tier<Row>& tier, Nanos than) {
 
 void ClosedFiles::evict_older(Nanos than) {
     expire(ahead_, than);
+    than -= extra_idle_time(used_.files.size() + compact_.files.size());
     expire(used_, than);
     expire(compact_, than);
 }

@@ -36,6 +36,7 @@ public:
     bool has_room_to_open_ahead() const;
 
     // Examines a part of a large cache in each call, and all of it in about 64 calls.
+    // Files that were used stay for extra_idle_time() longer.
     void evict_older(Nanos than);
     // All attributes may be outdated. Compact files leave gradually, through evict_older().
     void doubt_all();

@@ -4,10 +4,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/base/idle_time.h"
+
 namespace lumeofs::client {
 namespace {
 
-constexpr Nanos kIdleNamesKept = 10 * kMinute;
 constexpr size_t kLeasesPerReturn = 2048;
 constexpr size_t kIgnoredReturnsMax = 128 * 1024;   // half of what release 0.2.0 grants
 constexpr size_t kUnstatedLeaseLimit = 128 * 1024;  // the other half
@@ -50,7 +51,7 @@ void NameEviction::tick() {
     if (cache_.leases() > limit - limit / 16) shrink_to(UINT64_MAX, limit - limit / 8);
     if (loop_.now() >= next_sweep_) {
         next_sweep_ = loop_.now() + kMinute;
-        cache_.evict_unused(kIdleNamesKept, is_busy_);
+        cache_.evict_unused(kIdleTimeMin + extra_idle_time(cache_.leases()), is_busy_);
         returns_due_ = true;
     }
     if (returning_ || !returns_due_ || !meta_.ready()) return;

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/base/idle_time.h"
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
@@ -16,8 +17,6 @@ constexpr uint32_t kOpenWrite = kOpen | static_cast<uint32_t>(wire::OpenFlags::w
 constexpr uint32_t kOpenExecute = static_cast<uint32_t>(wire::OpenFlags::execute);
 constexpr Nanos kLinger = 100 * kMillisecond;  // with a lease: opening it again costs nothing
 constexpr Nanos kGatherReleases = 5 * kMillisecond;
-// If this host loses power, its cached files keep their space after they are removed.
-constexpr Nanos kCachedFor = 10 * kMinute;
 constexpr uint64_t kCachedSizeMax = kChunkSize;
 constexpr size_t kLingeringMax = 1024;
 constexpr Nanos kPauseAfterRefusedBatch = 10 * kSecond;
@@ -437,7 +436,7 @@ void OpenFiles::tick() {
     leases_.tick();
     pages_.return_idle_leases();
     sizes_.tick();
-    inodes_.evict_older(loop_.now() - kCachedFor);
+    inodes_.evict_older(loop_.now() - kIdleTimeMin);
 }
 
 // The leader may not know yet that it is open.

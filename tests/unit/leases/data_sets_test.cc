@@ -137,6 +137,19 @@ TEST_CASE("data set: a full cache keeps most files, and pages outlast its leases
     CHECK(t.opens_that_keep_pages(t.reader) == 99);
 }
 
+TEST_CASE("data set: a larger set keeps its leases for longer") {
+    SmallFiles t;
+    while (t.files.size() < 1'000)
+        t.files.push_back(*t.writer.file(t.dir, std::to_string(t.files.size()), 1));
+    REQUIRE(t.writer.sync_all().is_ok());
+    t.cluster.run_for(10 * kSecond);
+    t.opens_that_keep_pages(t.reader);
+    t.cluster.run_for(10 * kMinute + 5 * kSecond);
+    CHECK(t.open_at_leader() == 1'000);
+    t.cluster.run_for(10 * kSecond);
+    CHECK(t.open_at_leader() == 0);
+}
+
 TEST_CASE("data set: a successor keeps the pages of unchanged files") {
     SmallFiles t;
     t.read_some();

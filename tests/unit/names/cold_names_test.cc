@@ -187,6 +187,14 @@ TEST_CASE_FIXTURE(ColdNames,
     CHECK_FALSE(is_leased(reader, top));
 }
 
+TEST_CASE_FIXTURE(ColdNames, "a larger cache keeps idle read leases for longer") {
+    fill(top, 9'000);
+    c.run_for(11 * kMinute + 5 * kSecond);
+    CHECK(leases().count() >= 9'000);
+    c.run_for(2 * kMinute);
+    CHECK(leases().count() == 0);
+}
+
 TEST_CASE_FIXTURE(ColdNames, "idle read leases are returned, and used ones kept") {
     fill(top, 20);
     for (int minute = 0; minute < 12; ++minute) {
