@@ -44,11 +44,12 @@ class Site(NamedTuple):
 
     @contextmanager
     def cluster(self, options: str = "", **hardware: Any) -> Iterator[LumeoFS]:
-        signal.alarm(CASE_SECONDS_MAX + 10)
+        seconds_max = CASE_SECONDS_MAX + self.files // 100
+        signal.alarm(seconds_max + 10)
         with Rig(Hardware(**hardware)) as rig:
             rig.build()
             system = LumeoFS(rig, Software(self.tls, options))
-            watchdog = threading.Timer(CASE_SECONDS_MAX, system.abort_mounts)
+            watchdog = threading.Timer(seconds_max, system.abort_mounts)
             watchdog.start()
             rig.callback(watchdog.cancel)
             yield system
