@@ -20,6 +20,16 @@ constexpr Nanos kUntilEvicted = -1;
 
 void DueReview::step() {
     if (is_proposing_ || is_loading_) return;
+    const auto touch_summaries = [&state = leader_.state] {
+        state.due_counts();
+        state.class_layouts();
+        state.can_walk();
+    };
+    is_loading_ = !leader_.state.preload(touch_summaries, leader_.guarded([this] {
+        is_loading_ = false;
+        step();
+    }));
+    if (is_loading_) return;
     count();
     follow_disks();
     rows_before_ = leader_.state.rows_read();
