@@ -14,10 +14,15 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#ifndef MARKS
+#define MARKS "marks"
+#endif
+
 static _Atomic int has_handed_over;
 
 static int exists(const char* mark) { return access(mark, F_OK) == 0; }
 
+// NOLINTNEXTLINE(bugprone-signal-handler): a raw system call is safe there
 static void end_thread(int number) { syscall(SYS_exit, number); }
 
 // The late read happens once somebody waits for its thread, or else after the recovery.
