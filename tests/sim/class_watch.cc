@@ -44,6 +44,25 @@ void ClassWatch::tick() {
     }
 }
 
+// Redundancy comes before class: each free server with flash is in a zone with more of the copies.
+static bool is_kept_by_zone(Cluster& cluster, const std::vector<NodeId>& holders, NodeId node) {
+    std::map<NodeId, std::string> zones;
+    for (const metad::NodeRow& row : cluster.leader()->state().nodes()) zones[row.id] = row.zone;
+    const auto others_in = [&](const std::string& zone) {
+        return std::ranges::count_if(
+            holders, [&](NodeId one) { return one != node && zones.at(one) == zone; });
+    };
+    for (const auto& [id, zone] : zones) {
+        if (id != node && std::ranges::count(holders, id) != 0) continue;
+        for (size_t i = 0; i < cluster.shape().with_flash; ++i) {
+            if (cluster.of(id.value) == &cluster.chunkd(i) &&
+                others_in(zone) <= others_in(zones.at(node)))
+                return false;
+        }
+    }
+    return !zones.at(node).empty();
+}
+
 std::string ClassWatch::misplaced() {
     if (cluster_.shape().with_flash == 0) return "";
     metad::StateMachine& state = cluster_.leader()->state();
@@ -61,6 +80,8 @@ std::string ClassWatch::misplaced() {
             const store::ChunkStore* chunks = running_store(*cluster_.of(node.value));
             const StorageClass on = chunks ? chunks->class_of(stored_id(row)) : StorageClass();
             if (!on || !row.storage_class || on == row.storage_class) continue;
+            if (row.storage_class == kSsd && is_kept_by_zone(cluster_, row.holders(), node))
+                continue;
             return fmt::format("chunk {} is on {} at node {}, under {}",
                                row.id.value,
                                on.text(),
