@@ -293,6 +293,7 @@ sigset_t take_signals() {
 client::ClientOptions options_of_this_host(const MountOptions& options) {
     client::ClientOptions ours = options.client;
     ours.host = host_name();
+    ours.identify = own_process_identity;
     ours.is_local = is_local_address;
     ours.mount_path = options.mount_point;
     ours.is_dying = is_dying;

@@ -53,6 +53,7 @@ struct Connected {
         options.volume = volume;
         options.keys = keys;
         options.host = host_name();
+        options.identify = own_process_identity;
         options.mount_path = wire::kMirrorSessionName;
         loop.run_and_wait([&] { site.emplace(loop, transport, Prng(system_random()), options); });
     }

@@ -54,6 +54,7 @@ Result<AccessKeys::Options> read_cluster_options(const CommandLine& given) {
     AccessKeys::Options keys;
     LFS_ASSIGN(keys.client.metads, read_metads(given));
     keys.client.host = host_name();
+    keys.client.identify = own_process_identity;
     keys.client.mount_path = "lumeofs-s3";
     keys.client.soft = true;
     keys.client.timeo = 30 * kSecond;  // clients give up after 60 s

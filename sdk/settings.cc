@@ -107,6 +107,7 @@ Result<Settings> settings_of(const char* source, const char* key_file, const cha
     LFS_TRY(take_key(key_file, &settings.client));
     settings.caller = this_process();
     settings.client.host = host_name();
+    settings.client.identify = own_process_identity;
     settings.client.is_local = is_local_address;
     settings.client.mount_path =
         fmt::format("liblumeofs:{:.64}[{}]", program_invocation_short_name, getpid());

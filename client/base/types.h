@@ -20,6 +20,7 @@
 #include "common/base/lock.h"
 #include "common/base/result.h"
 #include "common/base/xattr_set.h"
+#include "common/env/process_identity.h"
 
 namespace lumeofs::auth {
 class TokenKeys;
@@ -303,6 +304,8 @@ struct ClientOptions {
     uint64_t cluster_id_low = 0;
     std::shared_ptr<auth::TokenKeys> keys;  // those of the transport; null: in clear
     bool subdir_is_in_export = false;       // else it is a path from the root of all
+    // Called when the client is constructed, because a fork changes the result.
+    std::function<ProcessIdentity()> identify = [] { return ProcessIdentity(); };
 };
 
 // The client's work at this moment, for people (`lumeofs-fuse` status file, SIGUSR2, the

@@ -35,6 +35,7 @@
 #include "client/base/types.h"
 #include "client/base/view_numbers.h"
 #include "client/rpc/cluster_clock.h"
+#include "client/rpc/open_reporter.h"
 #include "client/rpc/slot_table.h"
 #include "common/base/prng.h"
 #include "common/env/loop.h"
@@ -87,6 +88,7 @@ struct MetaEvents {
     // False: an Errc::dquot is final. Else `then` comes when a second try may succeed.
     std::function<bool(Task then)> wait_for_quota;
     std::function<void(wire::RenewT*)> report_load;
+    std::function<std::vector<uint64_t>()> files_in_use;  // ascending
 };
 
 enum class Change {
@@ -198,6 +200,7 @@ private:
         bool roomy = false;
         bool nearly_full = false;
         bool wants_activity = false;
+        std::vector<uint32_t> missing_pids;  // the leader asks whether they have exited
 
         void extend(Nanos sent, const wire::MetaReplyT& reply);
     };
@@ -295,6 +298,8 @@ private:
     std::map<Nanos, std::vector<uint64_t>> later_;    // requests that wait for their next try
     std::array<std::deque<uint64_t>, 2> wants_slot_;  // mutations without one, by age; urgent first
     Counts counts_;
+    OpenReporter opens_;
+    const ProcessIdentity process_ = options_.identify();
     std::function<void()> stopped_;
 
 public:

@@ -159,7 +159,9 @@ void MetaClient::probe(size_t at) {
     const uint64_t number = ++search_.question;
     if (session_.number != 0) {
         events_.before_attach();
-        return attach(at, number, std::make_shared<Declared>(events_.declare()));
+        const auto declared = std::make_shared<Declared>(events_.declare());
+        opens_.restart(number, declared->opens);
+        return attach(at, number, declared);
     }
     wire::OpenSessionT op;
     op.client_id_high = session_.client_id_high;
@@ -181,6 +183,14 @@ void MetaClient::attach(size_t at, uint64_t number, const std::shared_ptr<Declar
     op.locks_serial = left->locks_serial;
     op.resumes = true;
     op.reports_use = true;
+    op.reports_opens = true;
+    if (process_.boot != 0) {
+        op.process = std::make_unique<wire::ClientProcessT>();
+        op.process->machine = process_.machine;
+        op.process->boot = process_.boot;
+        op.process->pid_namespace = process_.pid_namespace;
+        op.process->pid = process_.pid;
+    }
     op.directory_news = options_.follow != nullptr;
     for (size_t rows = 0; !left->opens.empty() && rows < kOpensPerAttach; ++rows) {
         wire::OpenRecordT& open = left->opens.back();
@@ -350,6 +360,10 @@ void MetaClient::renew() {
     if (leader_link() == nullptr) return;
     wire::RenewT op;
     events_.report_load(&op);
+    op.opens = opens_.report(events_.files_in_use());
+    for (const uint32_t pid : std::exchange(session_.missing_pids, {})) {
+        if (process_.has_exited && process_.has_exited(pid)) op.exited_pids.push_back(pid);
+    }
     if (session_.wants_activity && report_activity)
         op.activity = std::make_unique<wire::ActivityT>(report_activity());
     op.nodes_version = nodes_version_;
@@ -372,6 +386,8 @@ void MetaClient::on_renewed(uint64_t link, Nanos sent, RpcReply reply) {
         const bool expired = !lease_valid();
         session_.extend(sent, answer.reply);
         session_.wants_activity = answer.reply.wants_activity;
+        session_.missing_pids = answer.reply.missing_pids;
+        opens_.acknowledge(answer.reply.open_report);
         learn(answer.reply);
         if (expired) events_.on_lease();
     } else if (code == Errc::no_session || code == Errc::fenced) {

@@ -3,7 +3,8 @@
 // It only informs operators and `key retire`: no lease, fence or replay depends on it.
 //
 // A dormant session is judged by the first row that applies:
-//   its mount point has a newer session, or it held no write lease    idle: no problem
+//   its process has exited                                            idle: no problem
+//   its mount point has a newer session, or it held no write lease    idle
 //   no leader knows its leases                                        unknown
 //   its connection closed, and its last report had nothing unwritten  unknown
 //   otherwise                                                         writing

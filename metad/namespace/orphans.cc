@@ -4,6 +4,7 @@
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/mirror_state.h"
 #include "metad/namespace/replies.h"
+#include "metad/namespace/tables/client_table.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -71,6 +72,10 @@ Reply free_orphans(OpContext& ctx, const wire::ApplyFreeOrphansT& op) {
     if (records_holds(ctx.t)) {
         change_holds(ctx, op.opened, true);
         change_holds(ctx, op.closed, false);
+        ClientTable clients(ctx.t.late);
+        for (const wire::OrphanHold& file : op.in_use) clients.add_file(file);
+        for (const wire::OrphanHold& file : op.out_of_use) clients.remove_file(file);
+        for (const auto& process : op.processes) clients.save_process(*process);
     }
     uint64_t freed = 0;
     for (const uint64_t ino : op.inodes) {

@@ -24,6 +24,7 @@
 #include "common/wire/messages.h"
 #include "metad/namespace/quota_status.h"
 #include "metad/namespace/records/records.h"
+#include "metad/namespace/tables/last_change.h"
 #include "metad/namespace/tables/rows.h"
 
 namespace lumeofs::wire {
@@ -120,6 +121,8 @@ public:
     bool may_make(SessionId session, InodeId ino);  // it has that number, and has not used it
     // The log index of the last ApplyTake of the file or directory, or of its creation.
     std::optional<uint64_t> taken(InodeId ino);
+    LastChange last_change(InodeId ino);
+    bool is_lost_writer(SessionId session);  // tables/lost_writer_table.h
     // The session that may have written beyond the committed size.
     std::optional<GrowerRow> grower(InodeId ino);
     // True if the grower's session is gone and the tail is not cut: no grants until ApplyCleanup.
@@ -128,6 +131,8 @@ public:
     std::vector<InodeId> orphans(InodeId after, uint32_t limit);    // unlinked, kept because open
     bool records_holders();                                         // of orphans (orphans.h)
     std::vector<SessionId> holders_of(InodeId orphan);
+    std::vector<wire::OrphanHold> open_files();  // of all sessions (tables/client_table.h)
+    std::vector<wire::ClientProcessT> client_processes();
     std::set<ChunkId> take_truncated();  // since the last call; a hint that is not replicated
     bool is_dropping_chunks();           // a deletion or truncation is still being applied in steps
     // This command would have something to do.

@@ -60,6 +60,7 @@ void Checkers::tick() {
     if (++ticks_ % kTicksPerRound == 0 && cluster_.removals_must_be_known) removals();
     if (ticks_ % (5 * kTicksPerRound) == 0) rights();
     if (ticks_ % kTicksPerRound == 0) holds();
+    if (ticks_ % kTicksPerRound == 0) open_files();
     if (cluster_.copies_must_stay) copies();
     if (cluster_.codes) stripes();
 }
@@ -98,6 +99,31 @@ void Checkers::holds() {
         if (std::ranges::count(state.holders_of(ino), id) == 0 && cluster_.leader() == server)
             cluster_.fail(
                 fmt::format("I35: session {} has lost its orphan {}", id.value, ino.value));
+        return false;
+    });
+}
+
+void Checkers::open_files() {
+    metad::MetadServer* server = cluster_.leader();
+    const metad::Leader* leader = server ? server->service().leader() : nullptr;
+    if (leader == nullptr) return;
+    metad::StateMachine& state = leader->state;
+    if (std::exchange(opens_term_, leader->term.value) != leader->term.value) {
+        unknown_opens_.clear();
+        for (const wire::OrphanHold& file : state.open_files()) {
+            const InodeId ino{file.ino()};
+            if (state.inode(ino)) unknown_opens_.emplace(ino, SessionId{file.session()});
+        }
+    }
+    // A mirror's secondary deletes open files too.
+    if (state.mirror().role == wire::MirrorRole::following) unknown_opens_.clear();
+    std::erase_if(unknown_opens_, [&](const auto& open) {
+        const auto [ino, id] = open;
+        const metad::LiveSession* session = leader->sessions.find(id);
+        if (!state.session(id) || (session && (session->known || session->last_attach != 0)))
+            return true;
+        if (!state.inode(ino) && cluster_.leader() == server)
+            cluster_.fail(fmt::format("R5: session {} has lost its file {}", id.value, ino.value));
         return false;
     });
 }

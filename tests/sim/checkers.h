@@ -48,6 +48,7 @@ private:
     void copies();
     void rights();
     void holds();
+    void open_files();
     void compare_chunks(metad::MetadServer& leader);
     store::ChunkStore* store_of(NodeId node);
     std::string describe_copies(const metad::ChunkRow& row, uint64_t block);
@@ -60,6 +61,8 @@ private:
     std::map<uint64_t, size_t> copies_;       // by chunk, up to those that it wants
     uint64_t holds_term_ = 0;
     std::set<std::pair<InodeId, SessionId>> unknown_holds_;  // to the leader of that term
+    uint64_t opens_term_ = 0;
+    std::set<std::pair<InodeId, SessionId>> unknown_opens_;  // likewise (R5)
     uint64_t ticks_ = 0;
     uint64_t chunks_compared_ = 0;
     uint64_t leftover_copies_ = 0;

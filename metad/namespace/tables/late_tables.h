@@ -35,6 +35,7 @@ public:
         "CREATE INDEX due_walk_order ON due_walk(stamp);"
         "CREATE TABLE holding(node INTEGER, ids INTEGER, copies INTEGER, sum INTEGER,"
         " PRIMARY KEY(node, ids)) WITHOUT ROWID;"
+        "CREATE TABLE lost_writer(session INTEGER PRIMARY KEY);"
         "CREATE TABLE orphan_holder(ino INTEGER, session INTEGER,"
         " PRIMARY KEY(ino, session)) WITHOUT ROWID;"
         "CREATE TABLE orphan_quota(ino INTEGER, level INTEGER, dir INTEGER,"
@@ -45,6 +46,10 @@ public:
         "CREATE TABLE rule_class(ino INTEGER PRIMARY KEY, hot_class INTEGER, cold_class INTEGER,"
         " cold_replicas INTEGER);"
         "CREATE INDEX rule_class_replicas ON rule_class(cold_replicas);"
+        "CREATE TABLE session_file(session INTEGER, ino INTEGER,"
+        " PRIMARY KEY(session, ino)) WITHOUT ROWID;"
+        "CREATE TABLE session_process(session INTEGER PRIMARY KEY, origin INTEGER,"
+        " machine INTEGER, boot INTEGER, pid_namespace INTEGER, pid INTEGER, exited INTEGER);"
         "CREATE TABLE young_trash(entry INTEGER PRIMARY KEY)";
 
     explicit LateTables(Db& db)

@@ -143,10 +143,13 @@ inline constexpr TableOrder kLateOrder[] = {
     {"due_node", "node"},
     {"due_walk", "ino"},
     {"holding", "node, ids"},
+    {"lost_writer", "session"},
     {"orphan_holder", "ino, session"},
     {"orphan_quota", "ino, level"},
     {"quota_loan", "session, account"},
     {"rule_class", "ino"},
+    {"session_file", "session, ino"},
+    {"session_process", "session"},
     {"young_trash", "entry"},
 };
 

@@ -59,8 +59,20 @@ void LeaseTable::remove_opener(SessionId session, InodeId ino) {
     forget_if_idle(ino);
 }
 
+void LeaseTable::set_absent_opener(SessionId session, InodeId ino, bool is_opener) {
+    const std::pair open(ino, session);
+    is_opener ? void(absent_openers_.insert(open)) : void(absent_openers_.erase(open));
+}
+
+std::vector<SessionId> LeaseTable::absent_openers_of(InodeId ino) const {
+    std::vector<SessionId> found;
+    auto it = absent_openers_.lower_bound(std::pair(ino, SessionId{}));
+    for (; it != absent_openers_.end() && it->first == ino; ++it) found.push_back(it->second);
+    return found;
+}
+
 bool LeaseTable::is_open(InodeId ino) const {
-    if (strangers_ != 0) return true;
+    if (strangers_ != 0 || !absent_openers_of(ino).empty()) return true;
     auto it = inodes_.find(ino);
     return it != inodes_.end() && !it->second.openers.empty();
 }

@@ -93,6 +93,11 @@ public:
     std::vector<SessionId> users(InodeId ino, FileUse use) const;
     void set_use(SessionId session, InodeId ino, FileUse use, bool uses);  // if it is an opener
 
+    // An *absent* opener has not attached to this leader (sessions/open_file_register.h).
+    // It counts only for is_open().
+    void set_absent_opener(SessionId session, InodeId ino, bool is_opener);
+    std::vector<SessionId> absent_openers_of(InodeId ino) const;
+
     // --- passive opens
     // A session may cache more files than one turn of the loop can close. A *passive* open has only
     // a read lease: no lock, use, recall or waiter. So opened_by() omits it, and it can be closed
@@ -235,6 +240,7 @@ private:
     std::map<SessionId, std::set<InodeId>> passive_;
     std::multimap<SessionId, std::set<InodeId>> abandoned_;
     std::set<InodeId> written_;  // in mode write
+    std::set<std::pair<InodeId, SessionId>> absent_openers_;
     std::set<SessionId> dormant_;
     std::set<SessionId> cut_off_;
     uint64_t strangers_ = 0;

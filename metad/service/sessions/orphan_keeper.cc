@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "common/base/planted_bug.h"
-#include "metad/service/leader/cluster_space.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -14,40 +13,47 @@ constexpr uint32_t kOrphansLookedAt = 4'000;
 constexpr uint32_t kOrphansPerCommand = 256;
 constexpr Nanos kOrphanGrace = kSecond;
 
-bool has_no_space_left(const Leader& leader) {
-    const ClusterSpace space = cluster_space(leader, leader.state.policy_of({}), true);
-    return space.total > 0 && space.free == 0 && leader.state.in_trash().bytes == 0;
+// A mount or the library, as opposed to a gateway or tool.
+bool serves_applications(const SessionRow& row) {
+    return row.mount.starts_with('/') || row.mount.starts_with("liblumeofs:");
 }
 
 }  // namespace
 
 void OrphanKeeper::add_holds(InodeId ino, std::vector<wire::OrphanHold>* holds) const {
     if (!leader_.state.records_holders()) return;
-    for (const SessionId id : leader_.leases.openers_of(ino))
-        holds->emplace_back(ino.value, id.value);
+    for (const SessionId id : users_of(ino)) holds->emplace_back(ino.value, id.value);
 }
 
-void OrphanKeeper::note_successor(SessionId id) {
-    const auto next = leader_.state.session(id);
-    if (!next || !next->mount.starts_with('/')) return;
-    const auto compare = [&](const LiveSession& session) {
-        if (!session.outage.hung_up || session.credential != next->credential) return;
-        const auto row = leader_.state.session(session.id);
-        if (row && row->host == next->host && row->mount == next->mount)
-            replaced_at_[session.id] = leader_.loop.now();
-    };
-    for (const auto& one : leader_.sessions) compare(one.second);
-    for (const auto& one : dormant_.parked()) compare(one.second);
+std::vector<SessionId> OrphanKeeper::users_of(InodeId ino) const {
+    std::vector<SessionId> users = leader_.leases.absent_openers_of(ino);
+    for (const SessionId id : leader_.leases.openers_of(ino)) {
+        if (open_files_.may_use(id, ino)) users.push_back(id);
+    }
+    return users;
+}
+
+// A session may have opened a cached file after its last report, so a short outage frees nothing.
+bool OrphanKeeper::may_be_open(InodeId ino) const {
+    if (leader_.leases.expects_strangers() || !users_of(ino).empty()) return true;
+    return std::ranges::any_of(leader_.leases.openers_of(ino), [this](SessionId id) {
+        const LiveSession* session = leader_.sessions.find(id);
+        return session && (!leader_.leases.is_dormant(id) ||
+                           leader_.loop.now() - session->last_renewed <= kSessionTimeout);
+    });
 }
 
 bool OrphanKeeper::has_forfeited(const LiveSession& dormant) const {
+    if (processes_.has_exited(dormant.id)) return true;
     if (!dormant.outage.hung_up) return false;
-    if (is_out_of_space_) return true;
-    const auto replaced = replaced_at_.find(dormant.id);
-    if (replaced != replaced_at_.end() && replaced->second >= dormant.last_renewed) return true;
-    // Other clients have no successor, and their orphans are transfers that can be repeated.
     const auto row = leader_.state.session(dormant.id);
-    return !row || !row->mount.starts_with('/');
+    return !row || !serves_applications(*row);
+}
+
+bool OrphanKeeper::is_gone(SessionId id) const {
+    const auto parked = dormant_.parked().find(id);
+    return parked != dormant_.parked().end() ? has_forfeited(parked->second)
+                                             : !leader_.sessions.contains(id);
 }
 
 bool OrphanKeeper::may_have_open(SessionId id, InodeId ino) const {
@@ -72,7 +78,7 @@ bool OrphanKeeper::compare_holds(InodeId ino, wire::ApplyFreeOrphansT* command) 
             command->closed.emplace_back(ino.value, id.value);
         }
     }
-    for (const SessionId id : leader_.leases.openers_of(ino)) {
+    for (const SessionId id : users_of(ino)) {
         if (command->opened.size() < kOrphansPerCommand && may_have_open(id, ino) &&
             !std::ranges::binary_search(holders, id))
             command->opened.emplace_back(ino.value, id.value);
@@ -81,12 +87,13 @@ bool OrphanKeeper::compare_holds(InodeId ino, wire::ApplyFreeOrphansT* command) 
 }
 
 void OrphanKeeper::tick() {
+    processes_.tick();
+    open_files_.tick();
+    free_unused();
+}
+
+void OrphanKeeper::free_unused() {
     if (is_proposing_) return;
-    std::erase_if(replaced_at_, [this](const auto& one) {
-        return !leader_.sessions.contains(one.first) && !dormant_.parked().contains(one.first);
-    });
-    is_out_of_space_ = record::DormantSession::any(leader_.records()) &&
-                       has_no_space_left(leader_) && !awaits_freed_space(leader_);
     const Nanos now = leader_.loop.now();
     const InodeId after = cursor_;
     const std::vector<InodeId> page = leader_.state.orphans(after, kOrphansLookedAt);
@@ -95,7 +102,7 @@ void OrphanKeeper::tick() {
     std::map<InodeId, Nanos> unused;
     wire::ApplyFreeOrphansT command;
     for (const InodeId ino : page) {
-        if (compare_holds(ino, &command) || leader_.leases.is_open(ino)) continue;
+        if (compare_holds(ino, &command) || may_be_open(ino)) continue;
         const auto known = unused_since_.find(ino);
         const Nanos since = known == unused_since_.end() ? now : known->second;
         unused.emplace(ino, since);
@@ -127,7 +134,7 @@ void OrphanKeeper::propose(wire::ApplyFreeOrphansT command, InodeId page_after) 
             if (!leader_.state.directory_of(InodeId{ino})) leader_.readers.forget(InodeId{ino});
         }
         cursor_ = page_after;
-        tick();
+        free_unused();
     });
 }
 

@@ -5,15 +5,19 @@
 // A file is freed only after a second without openers: a client that has just looked up a name that
 // a rename replaced may be about to open it. Its quotas get the space back at the close.
 //
-// A reset connection does not prove that a mount has died. It *forfeits* its opens and holds only
-// when its host mounts the same directory again, or the cluster is full and has no trash left.
+// A session that does not respond gets no hold on a file that it had only cached
+// (open_file_register.h). Such a file is freed once the session is dormant.
+//
+// A dormant session *forfeits* its opens and holds when its process has exited (client_processes.h).
+// A gateway or tool also does after a connection reset: its transfers fail, and can be repeated.
 // single-thread: the metad loop.
 #pragma once
 
 #include <map>
 #include <vector>
 
-#include "metad/service/sessions/dormant_sessions.h"
+#include "metad/service/sessions/client_processes.h"
+#include "metad/service/sessions/open_file_register.h"
 
 namespace lumeofs::metad {
 
@@ -30,21 +34,26 @@ public:
     void check_removed(SessionId id, const wire::BatchT& applied);  // the same for its orphans
     // True if such a change is not applied yet; `go` is called when it is.
     bool defers(const Task& go);
-    // A new session replaces those of its mount point that have hung up.
-    void note_successor(SessionId id);
     bool has_forfeited(const LiveSession& dormant) const;
+    OpenFileRegister& open_files() { return open_files_; }
+    ClientProcesses& processes() { return processes_; }
+    const ClientProcesses& processes() const { return processes_; }
 
 private:
+    bool is_gone(SessionId id) const;
+    std::vector<SessionId> users_of(InodeId ino) const;
+    bool may_be_open(InodeId ino) const;
     bool may_have_open(SessionId id, InodeId ino) const;
     bool compare_holds(InodeId ino, wire::ApplyFreeOrphansT* command) const;  // true: it is held
+    void free_unused();
     void propose(wire::ApplyFreeOrphansT command, InodeId page_after);
     void end_holds(wire::ApplyFreeOrphansT command);
 
     Leader& leader_;
     const DormantSessions& dormant_;
     bool is_proposing_ = false;
-    bool is_out_of_space_ = false;
-    std::map<SessionId, Nanos> replaced_at_;
+    ClientProcesses processes_{leader_, dormant_};
+    OpenFileRegister open_files_{leader_, [this](SessionId id) { return is_gone(id); }};
     InodeId cursor_;
     std::map<InodeId, Nanos> unused_since_;
     uint64_t closes_ = 0;

@@ -139,6 +139,7 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
     }
     if (const auto* op = request.op.AsRenew()) return renew(*session, *op, answer);
     if (const auto* op = request.op.AsOpen()) {
+        orphans_.open_files().requested(id, InodeId{op->ino});
         recovery_.when_done([this, id, op = *op, answer] { files_.open(id, op, answer); });
     } else if (const auto* release = request.op.AsRelease()) {
         close_files(id, *release);
@@ -150,6 +151,7 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
         recovery_.when_done(
             [this, id, ino = InodeId{pages->ino}, answer] { files_.share_pages(id, ino, answer); });
     } else if (const auto* locks = request.op.AsLocks()) {
+        orphans_.open_files().requested(id, InodeId{locks->ino});
         leader_.leases.make_ordinary(id, InodeId{locks->ino});
         // A file may leave the export while it is open: its locks can still be given up.
         const bool is_open = leader_.leases.has_open(id, InodeId{locks->ino});
@@ -246,7 +248,6 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
                 auto exported = export_of(*peer);
                 session.peer = peer;
                 session.credential = peer->hello().login.credential;
-                orphans_.note_successor(id);
                 session.writer = id;
                 session.known = true;
                 session.attached = exported.is_ok();
@@ -326,6 +327,8 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     session.answered.clear();
     session.locks_serial = std::max(session.locks_serial, op.locks_serial);
     const std::vector<InodeId> lost = declare(session);
+    orphans_.open_files().attached(id, op.reports_opens);
+    orphans_.processes().attached(session, op.process.get());
     session.outage = {.resumes = op.resumes};
     locks_.stop_expecting(id);
     if (lost.size() > kLostMax) {
@@ -444,6 +447,8 @@ void SessionService::renew(LiveSession& session, const wire::RenewT& op, const A
     }
     reply.keys = leader_.passes.give(session.peer->hello(), op.keys.get());
     if (op.keys) session.key_generation = op.keys->generation;
+    orphans_.open_files().renewed(session, op, &reply);
+    orphans_.processes().renewed(session.id, op, &reply);
     session.traffic.note(op, leader_.loop.now());
     reply.wants_activity = leader_.loop.now() < session.traffic.activity_wanted_until;
     answer(reply);

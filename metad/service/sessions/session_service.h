@@ -44,6 +44,7 @@ public:
     const DormantSessions& dormant() const { return dormant_; }
     FileLeases& files() { return files_; }
     OrphanKeeper& orphans() { return orphans_; }
+    const OrphanKeeper& orphans() const { return orphans_; }
     LockService& locks() { return locks_; }
     DirectoryNews& news() { return news_; }
     DirectoryLeases& directories() { return directories_; }

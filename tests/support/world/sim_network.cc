@@ -391,8 +391,9 @@ void SimNetwork::dial(ProcessId from,
                       Nanos deadline,
                       Done done) {
     const std::optional<auth::Pass> pass = log_in(from, address, &hello);
-    const std::string origin =
+    std::string origin =
         keys.empty() ? "sim:" + std::to_string(from) : "10.0.0." + std::to_string(from) + ":1";
+    if (origins.contains(from)) origin = origins.at(from);
     // Held by the dialler's side, so that nothing is called in a process that has died.
     auto far = std::make_shared<Side>(*this, from, loop);
     auto over = std::make_shared<bool>(false);

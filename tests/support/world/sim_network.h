@@ -59,6 +59,7 @@ public:
     std::set<ProcessId> newer;
     // Of each process, in a cluster with keys. Secrets are compared, and nothing is encrypted.
     std::map<ProcessId, std::shared_ptr<auth::Keys>> keys;
+    std::map<ProcessId, std::string> origins;  // overrides the address that a process dials from
     // Sees every frame that is sent, and may change it.
     std::function<Fate(ProcessId from, ProcessId to, Frame& frame)> inspect;
     void block(ProcessId from, ProcessId to) { blocked_.insert({from, to}); }

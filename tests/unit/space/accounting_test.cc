@@ -246,40 +246,185 @@ TEST_CASE_FIXTURE(SmallCluster, "a reset connection alone frees no unlinked file
     cluster.run_for(45 * kSecond);
     REQUIRE(leader().state.inode(file.attr.ino));
     CHECK(!metad::awaits_freed_space(leader()));
-    SUBCASE("it returns") {
-        holder->join_again();
-        REQUIRE(holder->fsync(file.handle).is_ok());
-        CHECK(*holder->read(file.handle, 0, 100'000) == pattern(1, 100'000));
-        CHECK(*holder->read(file.handle, 100'000, 10'000) == pattern(2, 10'000));
-        CHECK(holder->close(file.handle).is_ok());
-    }
-    SUBCASE("its host mounts again") { holder = mount_at("/mnt"); }
-    SUBCASE("the cluster fills up") { leave({10, 10, 10}); }
+    const auto late_namesake = mount_at("/mnt");
+    leave({10, 10, 10});
+    cluster.run_for(10 * kSecond);
+    cluster.empty_disks();
+    cluster.run_for(3 * kSecond);
+    holder->join_again();
+    REQUIRE(holder->fsync(file.handle).is_ok());
+    CHECK(*holder->read(file.handle, 0, 100'000) == pattern(1, 100'000));
+    CHECK(*holder->read(file.handle, 100'000, 10'000) == pattern(2, 10'000));
+    CHECK(holder->close(file.handle).is_ok());
     cluster.run_for(10 * kSecond);
     CHECK(!leader().state.inode(file.attr.ino));
 }
 
-TEST_CASE_FIXTURE(SmallCluster, "a mount keeps an open file that is unlinked long after a reset") {
-    ClientOptions options;
-    options.mount_path = "/mnt";
-    auto holder = std::make_unique<Namer>(cluster, 21, options);
-    const InodeId ino = client.written("f", pattern(1, 100'000));
-    const HandleId handle = holder->open(ino, 0)->handle;
-    holder->cut_off();
-    cluster.run_for(45 * kSecond);
-    REQUIRE(client.unlink(kRootInode, "f").is_ok());
-    cluster.run_for(10 * kSecond);
-    REQUIRE(leader().state.inode(ino));
-    CHECK(!metad::awaits_freed_space(leader()));
-    SUBCASE("it returns") {
-        holder->join_again();
-        CHECK(*holder->read(handle, 0, 100'000) == pattern(1, 100'000));
-        CHECK(holder->close(handle).is_ok());
+// `holder` has cached two files, and has then reopened one.
+struct MissingClient : SmallCluster {
+    MissingClient() {
+        cluster.run_for(kSecond);
+        for (const InodeId ino : {open, cached})
+            REQUIRE(holder->close(holder->open(ino, 0)->handle).is_ok());
+        cluster.run_for(3 * kSecond);
+        const uint64_t requests = holder->vfs->status().meta_requests;
+        handle = holder->open(open, 0)->handle;
+        REQUIRE(holder->vfs->status().meta_requests == requests);
+        cluster.run_for(2 * kSecond);
     }
-    SUBCASE("its host mounts again") { holder = std::make_unique<Namer>(cluster, 22, options); }
-    SUBCASE("the cluster fills up") { leave({10, 10, 10}); }
+    std::unique_ptr<Namer> start(const char* path, const ProcessIdentity& process) {
+        ClientOptions options;
+        options.mount_path = path;
+        options.identify = [process] { return process; };
+        return std::make_unique<Namer>(cluster, cluster.last_client, options);
+    }
+    void restart_leader() {
+        cluster.kill_metad(0);
+        cluster.start_metad(0);
+        cluster.run_for(8 * kSecond);
+    }
+    void await_dormancy() { cluster.run_for(kSessionTimeout + 5 * kSecond); }
+    void unlink_all() {
+        for (const char* name : {"open", "cached", "unused"})
+            REQUIRE(client.unlink(kRootInode, name).is_ok());
+        cluster.run_for(5 * kSecond);
+    }
+    bool exists(InodeId ino) { return leader().state.inode(ino).has_value(); }
+    bool is_reported() {
+        return cluster.admin({"GET", "/status"}).json.compact().find("CLIENT_DORMANT") !=
+               std::string::npos;
+    }
+
+    const Bytes data = pattern(1, 100'000);
+    const InodeId open = client.written("open", data), cached = client.written("cached", data),
+                  unused = client.written("unused", data);
+    const ProcessIdentity identity{
+        .machine = ~uint64_t{1}, .boot = 2, .pid_namespace = 3, .pid = 4};
+    std::unique_ptr<Namer> holder = start("/mnt", identity);
+    HandleId handle = 0;
+};
+
+TEST_CASE_FIXTURE(MissingClient, "a missing client keeps its open files, not its cached ones") {
+    holder->cut_off();
+    SUBCASE("unlinked at once") {
+        unlink_all();
+        CHECK(exists(cached));
+        CHECK(leader().state.holders_of(cached).empty());
+        await_dormancy();
+    }
+    SUBCASE("unlinked later") {
+        await_dormancy();
+        unlink_all();
+    }
+    SUBCASE("the leader fails with it") {
+        restart_leader();
+        await_dormancy();
+        unlink_all();
+    }
+    SUBCASE("the leader fails later") {
+        await_dormancy();
+        restart_leader();
+        unlink_all();
+    }
+    CHECK(!exists(cached));
+    REQUIRE(exists(open));
+    CHECK(!metad::awaits_freed_space(leader()));
+    holder->join_again();
+    CHECK(*holder->read(handle, 0, 100'000) == data);
+    CHECK(holder->close(handle).is_ok());
+    cluster.run_for(5 * kSecond);
+    CHECK(!exists(open));
+    CHECK(leader().state.open_files().empty());
+}
+
+TEST_CASE_FIXTURE(MissingClient, "a missing client's last opens are kept or fail with ESTALE") {
+    const HandleId requested = holder->open(unused, 0)->handle;
+    const HandleId unreported = holder->open(cached, 0)->handle;
+    holder->cut_off();
+    await_dormancy();
+    SUBCASE("under the same leader") {}
+    SUBCASE("under the next leader") { restart_leader(); }
+    unlink_all();
+    holder->join_again();
+    CHECK(*holder->read(requested, 0, 100'000) == data);
+    CHECK(holder->read(unreported, 0, 100'000).code() == Errc::stale);
+}
+
+TEST_CASE_FIXTURE(MissingClient, "a missing client's last write outlasts its file and leader") {
+    REQUIRE(holder->write(holder->open(unused)->handle, 0, pattern(2, 10'000)).is_ok());
+    holder->cut_off();
+    restart_leader();
+    await_dormancy();
+    unlink_all();
+    REQUIRE(!exists(unused));
+    holder->join_again();
     cluster.run_for(10 * kSecond);
-    CHECK(!leader().state.inode(ino));
+    const auto saved = client.lookup("lost+found-0");
+    REQUIRE(saved.is_ok());
+    const auto copy = client.find(saved->ino, "inode-" + unused.to_string());
+    REQUIRE(copy.is_ok());
+    CHECK(*client.read(client.open(copy->ino, 0)->handle, 0, 10'000) == pattern(2, 10'000));
+}
+
+TEST_CASE_FIXTURE(MissingClient, "a missing client loses its files only if its process exited") {
+    holder->cut_off();
+    restart_leader();
+    await_dormancy();
+    unlink_all();
+    const auto after = [&](const std::function<void(ProcessIdentity&)>& change) {
+        ProcessIdentity process = identity;
+        process.pid = 5;
+        process.has_exited = [](uint32_t pid) { return pid == 4; };
+        change(process);
+        auto witness = start("/other", process);
+        cluster.run_for(5 * kSecond);
+        return witness;
+    };
+    const auto neighbour =
+        after([](auto& one) { one.has_exited = [](uint32_t) { return false; }; });
+    const auto container = after([](auto& one) { ++one.pid_namespace; });
+    const auto other_host = after([](auto& one) { one.machine = ++one.boot; });
+    cluster.network.origins[cluster.last_client + 1] = "clone:1";
+    const auto clone = after([](auto& one) { ++one.boot; });
+    REQUIRE(exists(open));
+    REQUIRE(is_reported());
+    std::unique_ptr<Namer> witness;
+    SUBCASE("it was killed") {
+        witness = after([](auto&) {});
+    }
+    SUBCASE("its host rebooted") {
+        witness = after([](auto& one) { ++one.boot; });
+    }
+    CHECK(!exists(open));
+    CHECK(!is_reported());
+    CHECK(leader().state.open_files().empty());
+    witness.reset();
+    restart_leader();
+    CHECK(!is_reported());
+}
+
+TEST_CASE_FIXTURE(MissingClient, "a missing client's running clone is no sign of a reboot") {
+    const auto clone = start("/mnt", {.machine = identity.machine, .boot = 9});
+    holder->cut_off();
+    await_dormancy();
+    unlink_all();
+    CHECK(exists(open));
+    const auto rebooted = start("/mnt", {.machine = identity.machine, .boot = 10});
+    cluster.run_for(5 * kSecond);
+    CHECK(!exists(open));
+}
+
+TEST_CASE_FIXTURE(MissingClient, "a missing client's many files are recorded until it is evicted") {
+    holder = start("liblumeofs:job[7]", identity);
+    for (int i = 0; i < 1'100; ++i) REQUIRE(holder->create(std::to_string(i)).is_ok());
+    const uint64_t session = holder->vfs->status().session;
+    holder->cut_off();
+    await_dormancy();
+    CHECK(leader().state.open_files().size() == 1'101);
+    REQUIRE(cluster.admin({"DELETE", "/sessions/" + std::to_string(session)}).is_ok());
+    cluster.run_for(5 * kSecond);
+    CHECK(leader().state.open_files().size() == 1);
+    CHECK(leader().state.client_processes().size() == 1);
 }
 
 TEST_CASE_FIXTURE(SmallCluster, "a restore does not follow temporary files to earlier deletions") {
