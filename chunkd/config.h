@@ -31,6 +31,7 @@ struct ChunkdConfig {
     Nanos heartbeat_interval = kBeat;
     Nanos link_silence = kLinkSilence;  // not in the file
     std::string zone;
+    std::string boot_id;  // of the kernel; not in the file
     uint32_t reserve_percent = 5;
     uint32_t gc_keep_percent = 10;
     uint64_t wal_max_size = uint64_t{256} << 20;

@@ -8,6 +8,7 @@
 #include "common/auth/key_file.h"
 #include "common/coding/code.h"
 #include "common/config/daemon_program.h"
+#include "common/env/boot_id.h"
 #include "common/env/legacy_data.h"
 #include "common/env/own_addresses.h"
 #include "common/env/service_manager.h"
@@ -60,7 +61,9 @@ int main(int argc, char** argv) {
     HttpCompanion http(loop);
     http.hosts = *own;
     chunkd::ChunkdEnv env{loop, files, transport, system_random(), fail, &http, *keys};
-    auto server = std::make_unique<chunkd::ChunkdServer>(env, program.config());
+    chunkd::ChunkdConfig config = program.config();
+    config.boot_id = kernel_boot_id();
+    auto server = std::make_unique<chunkd::ChunkdServer>(env, config);
     Status started;
     loop.run_and_wait([&] { started = server->start(); });
     files.end_startup();

@@ -195,11 +195,13 @@ std::unique_ptr<Tenant> ChunkdServer::make_tenant(uint32_t group,
         const std::string http = env_.http ? env_.http->address() : "";
         message->http_address = http.empty() ? config_.address + ":0" : http;
         message->zone = config_.zone;
+        message->boot_id = config_.boot_id;
         message->release = own_release().name;
         message->obeyed = obeyed(group);
     };
     const auto fill_heartbeat = [this, group](wire::HeartbeatT* beat) {
         beat->obeyed = obeyed(group);
+        beat->boot_id = config_.boot_id;
         for (const auto& [metad, until] : copying_until_) {
             if (until > env_.loop.now()) beat->copying_metads.push_back(metad);
         }

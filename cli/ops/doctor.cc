@@ -102,6 +102,11 @@ void probe_disks(Call& call, Visit& visit) {
     }
 }
 
+std::string placement_host(const Json& node) {
+    if (node["placement_host"].is_null()) return host_of(node["address"].text());
+    return node["placement_host"].text();
+}
+
 void look_at_disks(Visit& visit) {
     std::map<std::pair<std::string, std::string>, std::vector<std::string>> sharing;
     for (const Json& node : visit.nodes) {
@@ -116,7 +121,7 @@ void look_at_disks(Visit& visit) {
         }
         for (const Json& disk : node["disks"].items()) {
             if (disk["file_system"].is_null()) continue;
-            sharing[{host_of(node["address"].text()), disk["file_system"].text()}].push_back(
+            sharing[{placement_host(node), disk["file_system"].text()}].push_back(
                 disk["path"].text());
         }
     }
@@ -129,11 +134,11 @@ void look_at_disks(Visit& visit) {
     }
 }
 
-// Placement tells hosts apart by their addresses, which containers and extra interfaces defeat.
+// Before cluster format 3, placement tells hosts apart only by address. Zones can split one too.
 void look_at_hosts(Visit& visit) {
     struct Kernel {
         std::vector<std::string> chunkds;
-        std::set<std::string> addresses, zones;
+        std::set<std::string> addresses, domains;
     };
     std::map<std::string, Kernel> kernels;
     for (const Json& node : visit.nodes) {
@@ -141,11 +146,11 @@ void look_at_hosts(Visit& visit) {
         if (node["role"].text() != "chunkd") continue;
         kernel.chunkds.push_back(node["id"].text());
         kernel.addresses.insert(host_of(node["address"].text()));
-        kernel.zones.insert(node["zone"].text());
+        const std::string zone = node["zone"].text();
+        kernel.domains.insert(zone.empty() ? placement_host(node) : zone);
     }
     for (const auto& [boot_id, kernel] : kernels) {
-        const bool has_one_zone = kernel.zones.size() == 1 && !kernel.zones.contains("");
-        if (boot_id.empty() || kernel.addresses.size() < 2 || has_one_zone) continue;
+        if (boot_id.empty() || kernel.addresses.size() < 2 || kernel.domains.size() < 2) continue;
         // A cluster that runs entirely on one host is not expected to survive that host.
         visit.find(kernels.size() == 1 ? kAdvice : "ZONE_SHORT",
                    format("{} run on one host, but count as separate hosts",
@@ -214,6 +219,7 @@ int doctor(Call& call) {
     for (size_t i = 0; i < known.size(); ++i) {
         if (own[i].is_ok()) {
             own[i].json.set("zone", known[i]["zone"]);
+            own[i].json.set("placement_host", known[i]["placement_host"]);
             visit.nodes.push_back(own[i].json.set("address", known[i]["address"]));
         } else if (known[i]["state"].text() == "online") {
             visit.find(

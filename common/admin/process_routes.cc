@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/admin/process_routes.h"
 
-#include <fstream>
-
 #include "common/base/log.h"
+#include "common/env/boot_id.h"
 #include "common/env/daemon.h"
 #include "common/env/profiler.h"
 #include "common/env/restart.h"
@@ -12,13 +11,6 @@ namespace lumeofs {
 namespace {
 
 constexpr Nanos kAnswerLeaves = 50 * kMillisecond;
-
-// Unlike the machine ID, it is equal in the containers of one host and differs in cloned images.
-std::string kernel_boot_id() {
-    std::string id;
-    std::ifstream("/proc/sys/kernel/random/boot_id") >> id;
-    return id;
-}
 
 void take_profile(Loop& loop, const ApiRequest& request, const ApiDone& done) {
     const auto seconds = request.number("seconds", 30, 1, 300);

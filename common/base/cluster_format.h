@@ -48,7 +48,9 @@ enum class Feature : uint32_t {
     data_versions = 3,          // changes of a file's data are counted
     directory_lease_scope = 3,  // a request without a scope gets no directory lease
     export_table = 3,           // the export rules are replicated
+    host_identity = 3,          // chunkds on one kernel count as one host
     key_replacement = 3,        // a session can continue with the key that replaces its own
+    last_changes = 3,           // an inode records the session that changed it last
     logged_acls = 3,            // a batch can set and remove ACLs
     retired_metad_keys = 3,     // the key generation that a former metad holds is recorded
     due_queue = 3,              // chunks that may not match their policy are queued

@@ -2,7 +2,7 @@
 #include "metad/namespace/crowding_index.h"
 
 #include "common/base/checksum.h"
-#include "common/base/words.h"
+#include "metad/namespace/node_hosts.h"
 #include "metad/namespace/tables/tables.h"
 
 namespace lumeofs::metad {
@@ -15,12 +15,11 @@ const CrowdingTable::Servers& servers_of(Tables& t) {
     if (cached && cached->nodes_version == t.state.nodes_version) return *cached;
     CrowdingTable::Servers found{t.state.nodes_version};
     uint64_t digest = 0;
-    for (const NodeRow& row : t.nodes.all()) {
+    for (const NodeRow& row : nodes_with_hosts(t)) {
         const bool stays = row.state != static_cast<uint8_t>(wire::NodeState::removed);
-        const std::string host = host_of(row.address);
-        found.all.push_back({.node = row.id, .zone = row.zone, .usable = stays, .host = host});
+        found.all.push_back({.node = row.id, .zone = row.zone, .usable = stays, .host = row.host});
         digest = checksum_seeded(as_view(row.zone), digest + row.id.value);
-        digest = checksum_seeded(as_view(host), digest + (stays ? 1 : 0));
+        digest = checksum_seeded(as_view(row.host), digest + (stays ? 1 : 0));
     }
     found.domains = FailureDomains(found.all);
     if (found.domains.matter()) found.digest = digest | 1;

@@ -11,8 +11,8 @@ namespace {
 constexpr NodeId kStateRow{1};
 
 std::optional<DirectiveRow> find_directive(Tables& t, wire::DirectiveKind kind, NodeId node) {
-    for (DirectiveRow& row : t.directives.all()) {
-        if (row.kind == kind && row.node == node) return std::move(row);
+    for (DirectiveRow& row : t.directives.of_kind(kind)) {
+        if (row.node == node) return std::move(row);
     }
     return std::nullopt;
 }

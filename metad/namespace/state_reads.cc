@@ -8,9 +8,11 @@
 #include "common/wire/footprint.h"
 #include "metad/namespace/apply.h"
 #include "metad/namespace/file_data.h"
+#include "metad/namespace/node_hosts.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/ops/tree_job.h"
 #include "metad/namespace/replies.h"
+#include "metad/namespace/tables/client_table.h"
 
 namespace lumeofs::metad {
 
@@ -374,6 +376,10 @@ bool ChunkReads::is_garbage(ChunkId chunk) { return tables().garbage.contains(ch
 std::vector<InodeId> FileReads::orphans(InodeId after, uint32_t limit) {
     return tables().orphans.page(after, limit);
 }
+std::vector<wire::OrphanHold> FileReads::open_files() { return ClientTable(tables().late).files(); }
+std::vector<wire::ClientProcessT> FileReads::client_processes() {
+    return ClientTable(tables().late).processes();
+}
 bool FileReads::records_holders() { return tables().late.exist(); }
 std::vector<SessionId> FileReads::holders_of(InodeId orphan) {
     return tables().holds.holders(orphan);
@@ -406,7 +412,7 @@ bool FileReads::has_policies() { return tables().rules.has_policies(); }
 
 size_t FileReads::fewest_copies_by_policy() { return tables().rules.fewest_copies(); }
 
-std::vector<NodeRow> ClusterReads::nodes() { return tables().nodes.all(); }
+std::vector<NodeRow> ClusterReads::nodes() { return nodes_with_hosts(tables()); }
 std::optional<NodeRow> ClusterReads::node(NodeId node) { return tables().nodes.load(node); }
 uint64_t ClusterReads::nodes_version() const { return tables().state.nodes_version; }
 Records ClusterReads::records() {

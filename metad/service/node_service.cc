@@ -181,6 +181,7 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
             Errc::unavailable, "the cluster is being set up", NodeId{}, ""));
     }
     wire::ApplyNodeT command = command_of(op);
+    if (leader_.format().has(Feature::host_identity)) command.boot_id = op.boot_id;
     const NodeId id{op.node};
     DiskLogs logs = leader_.nodes.contains(id) ? leader_.nodes.at(id).disk_logs : DiskLogs();
     const auto older = std::make_shared<DiskInfos>(older_disks(logs, op.disks));
@@ -311,6 +312,7 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     node->acked_fence = std::max(node->acked_fence, op.acked_fence);
     node->given_up = false;
     note_figures(op, node);
+    boots_.hear(node->node, op.boot_id);
     leader_.pace.note_disks(node->node, op.disk_p99_ns, now);
     const auto own = std::ranges::count(op.copying_metads, leader_.settings.self.value);
     leader_.pace.share_with(node->node, op.copying_metads.size() - static_cast<size_t>(own));

@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "metad/service/boot_reports.h"
 #include "metad/service/chunks/config_service.h"
 #include "metad/service/chunks/join_commits.h"
 #include "metad/service/leader/leader.h"
@@ -71,6 +72,7 @@ private:
     OldMetadata& old_;
     Events events_;
     JoinCommits joins_{leader_, configs_};
+    BootReports boots_{leader_};
 };
 
 }  // namespace lumeofs::metad

@@ -87,6 +87,7 @@ public:
         for (size_t i = 0; wishes.forces("zones") && i < cluster_.chunkds(); ++i) {
             cluster_.chunkd(i).configure = [zone = i](chunkd::ChunkdConfig& config) mutable {
                 config.zone = std::to_string(zone++ % 3);
+                config.boot_id = std::to_string(zone / 2);
             };
             cluster_.crash(cluster_.chunkd(i), false);
             cluster_.start(cluster_.chunkd(i));

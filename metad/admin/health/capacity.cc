@@ -14,12 +14,12 @@ Json capacity_json(const Facts& facts) {
     };
     SharedDisks shared;
     for (const ChunkdFacts& node : facts.chunkds) {
-        if (counts(node)) shared.add(node.address, node.disks);
+        if (counts(node)) shared.add(node.host, node.disks);
     }
     for (const ChunkdFacts& node : facts.chunkds) {
         if (!counts(node)) continue;
         const NodeSpace own =
-            shared.share_of(node.address, node.disks, {node.total_bytes, node.free_bytes});
+            shared.share_of(node.host, node.disks, {node.total_bytes, node.free_bytes});
         sizes.push_back(node.used_bytes + own.free);
         rooms.push_back(own.free);
         total += own.total;

@@ -157,12 +157,9 @@ void look_at_chunkds(const Facts& facts, Problems& found) {
 void look_at_spread(const Facts& facts, Problems& found) {
     std::set<std::string> hosts;
     for (const ChunkdFacts& node : facts.chunkds) {
-        if (!node.decommissioning) hosts.insert(host_of(node.address));
+        if (!node.decommissioning) hosts.insert(node.host);
     }
-    const bool is_one_host =
-        hosts.size() == 1 && std::ranges::all_of(facts.group.members, [&](const auto& metad) {
-            return hosts.contains(host_of(metad.address));
-        });
+    const bool is_one_host = hosts.size() == 1 && !has_metad_elsewhere(facts);
     if (const size_t zones = count_zones(facts, {}); zones < facts.wanted) {
         found.push_back({"ZONE_SHORT",
                          "",

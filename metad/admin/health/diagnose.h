@@ -52,5 +52,7 @@ std::string why_not_decommission(const Facts& facts, const ChunkdFacts& node);
 std::string chunks_text(const Facts& facts, uint64_t chunks);  // "at least 3 chunks"
 // A node without a zone is a zone of its own.
 size_t count_zones(const Facts& facts, NodeId without);
+// Requires: all chunkds that stay are on one host.
+bool has_metad_elsewhere(const Facts& facts);
 
 }  // namespace lumeofs::metad

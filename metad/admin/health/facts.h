@@ -50,7 +50,7 @@ struct ChunkCount {
 
 struct ChunkdFacts {
     NodeId id;
-    std::string address, zone;
+    std::string address, zone, host;
     wire::NodeState state = wire::NodeState::online;
     bool late = false;        // online by its lease, but it may have died
     bool missing = false;     // online by its lease, but it has missed a RollCall

@@ -117,6 +117,7 @@ ChunkdFacts chunkd_of(const LeaderParts& at,
     node.id = row.id;
     node.address = row.address;
     node.zone = row.zone;
+    node.host = row.host;
     node.state = leader.state_of(row.id);
     node.late = node.online() && (!live.peer || !leader.nodes.heard(row.id));
     const auto survey = seen.find(chunkd_name(row.id));

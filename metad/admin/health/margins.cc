@@ -43,6 +43,25 @@ size_t count_zones(const Facts& facts, NodeId without) {
     return zones.size();
 }
 
+bool has_metad_elsewhere(const Facts& facts) {
+    const auto boot_of = [&facts](const std::string& name) -> std::string {
+        return facts.seen.contains(name) ? facts.seen.at(name).status.json["boot_id"].text() : "";
+    };
+    std::set<std::string> addresses, boots;
+    for (const ChunkdFacts& node : facts.chunkds) {
+        if (node.decommissioning) continue;
+        addresses.insert(host_of(node.address));
+        boots.insert(boot_of(chunkd_name(node.id)));
+    }
+    boots.erase("");
+    return std::ranges::any_of(facts.group.members, [&](const auto& metad) {
+        if (addresses.contains(host_of(metad.address))) return false;
+        const std::string boot = boot_of(metad_name(metad.node));
+        // Another address says nothing about a host that is known to have several.
+        return boot.empty() || boots.empty() ? addresses.size() == 1 : !boots.contains(boot);
+    });
+}
+
 size_t spare_metads(const Facts& facts) {
     return static_cast<size_t>(std::max(0, beyond_majority(facts, {})));
 }

@@ -50,7 +50,7 @@ std::vector<Json> classes_json(const Facts& facts) {
     for (const ChunkdFacts& node : facts.chunkds) {
         if (!node.online() || node.decommissioning) continue;
         nodes.push_back(&node);
-        shared.add(node.address, node.disks);
+        shared.add(node.host, node.disks);
         for (const wire::DiskInfoT& disk : node.disks) {
             if (disk.storage_class != 0 && !disk.failed)
                 names.insert(StorageClass{disk.storage_class}.text());
@@ -62,7 +62,7 @@ std::vector<Json> classes_json(const Facts& facts) {
         uint64_t servers = 0;
         for (const ChunkdFacts* node : nodes) {
             const ClassSpace own =
-                shared.class_share(node->address, node->disks, StorageClass::of(name));
+                shared.class_share(node->host, node->disks, StorageClass::of(name));
             sum = {sum.total + own.total,
                    sum.used + own.used,
                    sum.free + own.free,

@@ -80,6 +80,7 @@ Json record_of(const Office& at, const Facts& facts, const ChunkdFacts& node) {
     }
     return out.merge(
         {{"zone", node.zone},
+         {"placement_host", node.host},
          {"running", node.online()},
          {"since_at", date_text(wall - node.in_state)},
          {"until_at",

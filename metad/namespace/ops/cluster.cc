@@ -2,6 +2,7 @@
 // Nodes, the settings that all of them share, and what administrators decide about them.
 #include <sys/stat.h>
 
+#include "metad/namespace/node_hosts.h"
 #include "metad/namespace/ops/op.h"
 #include "metad/namespace/records/export_table.h"
 #include "metad/namespace/replies.h"
@@ -79,6 +80,7 @@ Reply change_node(OpContext& ctx, const wire::ApplyNodeT& op) {
     for (const std::string* text : {&op.address, &op.http_address, &op.zone, &op.release}) {
         if (text->size() > kTextMax) return reply_error(Errc::toobig);
     }
+    if (op.boot_id.size() > kBootIdBytesMax) return reply_error(Errc::toobig);
     if (ctx.t.directives.has(wire::DirectiveKind::removed, NodeId{op.node})) {
         return reply_error(Errc::perm);
     }
@@ -113,6 +115,9 @@ Reply change_node(OpContext& ctx, const wire::ApplyNodeT& op) {
     } else if (old->disk_logs != row.disk_logs) {
         ctx.t.nodes.save(row);
     }
+    if ((op.new_incarnation || !op.boot_id.empty()) && ctx.t.format().has(Feature::host_identity) &&
+        save_boot(ctx.t, row.id, op.boot_id))
+        state.nodes_version = ctx.index;
     Reply reply;
     reply.incarnation = row.incarnation.value;
     reply.nodes_version = state.nodes_version;
@@ -138,7 +143,7 @@ Reply direct(OpContext& ctx, const wire::ApplyDirectiveT& op) {
         (op.withdraw || node || !op.word.empty() || op.amount < ctx.t.format().number)) {
         return reply_error(Errc::inval);  // there is one, and it never falls
     }
-    if (op.kind == Kind::group) return reply_error(Errc::inval);
+    if (op.kind == Kind::group || op.kind == Kind::host) return reply_error(Errc::inval);
     if (op.kind == Kind::removed && !op.withdraw) {
         std::optional<NodeRow> row = ctx.t.nodes.load(node);
         if (!row) return reply_error(Errc::noent);

@@ -5,6 +5,7 @@ namespace lumeofs::metad {
 
 DirectiveTable::DirectiveTable(Db& db)
     : all_(db, "SELECT * FROM directive ORDER BY kind, node, word"),
+      of_kind_(db, "SELECT * FROM directive WHERE kind=?1 ORDER BY node, word"),
       words_(db,
              "SELECT word FROM directive WHERE kind=?1 AND node BETWEEN ?2 AND ?3 ORDER BY node"),
       has_(db, "SELECT 1 FROM directive WHERE kind=?1 AND node=?2"),
@@ -14,9 +15,8 @@ DirectiveTable::DirectiveTable(Db& db)
                " DO UPDATE SET since=?4, until=?5, amount=?6"),
       delete_(db, "DELETE FROM directive WHERE kind=?1 AND node=?2 AND word=?3") {}
 
-std::vector<DirectiveRow> DirectiveTable::all() {
+static std::vector<DirectiveRow> read_directives(Statement::Cursor cursor) {
     std::vector<DirectiveRow> found;
-    Statement::Cursor cursor = all_.start();
     while (cursor.next()) {
         found.push_back({static_cast<wire::DirectiveKind>(cursor.u32(0)),
                          cursor.id<NodeId>(1),
@@ -26,6 +26,12 @@ std::vector<DirectiveRow> DirectiveTable::all() {
                          cursor.u64(5)});
     }
     return found;
+}
+
+std::vector<DirectiveRow> DirectiveTable::all() { return read_directives(all_.start()); }
+
+std::vector<DirectiveRow> DirectiveTable::of_kind(wire::DirectiveKind kind) {
+    return read_directives(of_kind_.start(static_cast<uint32_t>(kind)));
 }
 
 std::vector<std::string> DirectiveTable::words(wire::DirectiveKind kind,
@@ -48,10 +54,8 @@ uint64_t DirectiveTable::amount(wire::DirectiveKind kind) {
 }
 
 std::optional<Nanos> DirectiveTable::families_since() {
-    for (const DirectiveRow& row : all()) {
-        if (row.kind == wire::DirectiveKind::format &&
-            ClusterFormat{row.amount}.has(Feature::chunk_families))
-            return row.since;
+    for (const DirectiveRow& row : of_kind(wire::DirectiveKind::format)) {
+        if (ClusterFormat{row.amount}.has(Feature::chunk_families)) return row.since;
     }
     return std::nullopt;
 }

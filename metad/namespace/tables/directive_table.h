@@ -20,6 +20,7 @@ public:
         " until INTEGER, amount INTEGER, PRIMARY KEY(kind, node, word)) WITHOUT ROWID";
     explicit DirectiveTable(Db& db);
     std::vector<DirectiveRow> all();
+    std::vector<DirectiveRow> of_kind(wire::DirectiveKind kind);
     std::vector<std::string> words(wire::DirectiveKind kind, NodeId first, NodeId last);
     bool has(wire::DirectiveKind kind, NodeId node);
     uint64_t amount(wire::DirectiveKind kind);  // of its only row, or 0
@@ -33,6 +34,7 @@ public:
 
 private:
     Statement all_;
+    Statement of_kind_;
     Statement words_;
     Statement has_;
     Statement amount_;

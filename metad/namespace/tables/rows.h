@@ -77,6 +77,8 @@ struct NodeRow {
     uint64_t attempt = 0;  // of the start that got this incarnation
     std::string release;
     std::string disk_logs;  // metad/service/leader/disk_logs.h
+    // Equal for the chunkds of one host. Derived, and set only in the list of all nodes.
+    std::string host = {};
 };
 
 // A file as it is, or as a snapshot shows it.

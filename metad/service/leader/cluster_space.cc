@@ -51,12 +51,12 @@ ClusterSpace cluster_space(const Leader& leader, const Policy& policy, bool is_u
         if (!is_upper_bound && leader.state_of(row.id) == wire::NodeState::offline) continue;
         used += node->used_bytes;
         if (leader.is_decommissioning(row.id)) continue;
-        shared.add(row.address, node->disks);
-        counted.emplace_back(row.address, node);
+        shared.add(row.host, node->disks);
+        counted.emplace_back(row.host, node);
     }
-    for (const auto& [address, node] : counted) {
+    for (const auto& [host, node] : counted) {
         const NodeSpace whole{node->total_bytes, node->free_bytes};
-        const NodeSpace own = is_upper_bound ? whole : shared.share_of(address, node->disks, whole);
+        const NodeSpace own = is_upper_bound ? whole : shared.share_of(host, node->disks, whole);
         totals.push_back(own.total);
         if (node->free_bytes >= kChunkSize) rooms.push_back(own.free);
     }
@@ -77,13 +77,13 @@ std::optional<ClusterSpace> final_class_space(const Leader& leader, const Policy
         if (!node || leader.is_removed(row.id) || leader.is_decommissioning(row.id) ||
             leader.state_of(row.id) == wire::NodeState::offline)
             continue;
-        shared.add(row.address, node->disks);
-        counted.emplace_back(row.address, node);
+        shared.add(row.host, node->disks);
+        counted.emplace_back(row.host, node);
     }
     std::vector<uint64_t> totals, rooms;
     uint64_t used = 0;
-    for (const auto& [address, node] : counted) {
-        const ClassSpace own = shared.class_share(address, node->disks, policy.final_class());
+    for (const auto& [host, node] : counted) {
+        const ClassSpace own = shared.class_share(host, node->disks, policy.final_class());
         used += own.used;
         if (own.disks > 0) totals.push_back(own.total);
         if (own.free >= kChunkSize) rooms.push_back(own.free);

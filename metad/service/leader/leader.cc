@@ -330,7 +330,7 @@ std::vector<Candidate> Leader::candidates() const {
                           node.is_usable(now) && !leaving && !cut_off && !diskless,
                           restarts && !leaving && may_have_room,
                           !node.peer || !nodes.heard(row.id) || is_shunned,
-                          host_of(row.address)});
+                          row.host});
     }
     return result;
 }

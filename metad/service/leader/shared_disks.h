@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // SharedDisks: divides the space of a file system evenly among the data directories on it, so that
-// sums over chunkds count it once. File system IDs are compared only within one host address,
+// sums over chunkds count it once. File system IDs are compared only within one host,
 // because cloned machines have equal ones. Pure.
 #pragma once
 
@@ -8,11 +8,9 @@
 #include <cstdint>
 #include <map>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
-#include "common/base/words.h"
 #include "common/wire/messages.h"
 #include "metad/service/leader/class_space.h"
 
@@ -24,18 +22,18 @@ struct NodeSpace {
 
 class SharedDisks {
 public:
-    void add(std::string_view address, const std::vector<wire::DiskInfoT>& disks) {
+    void add(const std::string& host, const std::vector<wire::DiskInfoT>& disks) {
         for (const wire::DiskInfoT& disk : disks) {
-            if (disk.file_system != 0) ++directories_[{disk.file_system, host_of(address)}];
+            if (disk.file_system != 0) ++directories_[{disk.file_system, host}];
         }
     }
 
     // Requires: all nodes of the sum were added.
-    NodeSpace share_of(std::string_view address,
+    NodeSpace share_of(const std::string& host,
                        const std::vector<wire::DiskInfoT>& disks,
                        NodeSpace reported) const {
         for (const wire::DiskInfoT& disk : disks) {
-            const auto found = directories_.find({disk.file_system, host_of(address)});
+            const auto found = directories_.find({disk.file_system, host});
             if (found == directories_.end()) continue;
             const auto of_others = [count = found->second](uint64_t all) {
                 return all - all / count;
@@ -47,12 +45,12 @@ public:
     }
 
     // The same for the node's disks of one class.
-    ClassSpace class_share(std::string_view address,
+    ClassSpace class_share(const std::string& host,
                            std::vector<wire::DiskInfoT> disks,
                            StorageClass only) const {
         std::erase_if(disks, [only](const auto& disk) { return disk.storage_class != only.value; });
         const ClassSpace all = class_space(disks, only);
-        const NodeSpace own = share_of(address, disks, {all.total, all.free});
+        const NodeSpace own = share_of(host, disks, {all.total, all.free});
         return {own.total, all.used, own.free, all.disks};
     }
 

@@ -22,7 +22,7 @@ bool is_confined_to_zones(Leader& leader) {
     for (const NodeRow& row : leader.node_rows()) {
         if (row.state == static_cast<uint8_t>(wire::NodeState::removed)) continue;
         if (!state.stripes_of_node(row.id, {}, 1).empty()) return false;
-        zones.insert(row.zone.empty() ? host_of(row.address) : row.zone);
+        zones.insert(row.zone.empty() ? row.host : row.zone);
     }
     const CrowdingSummary crowding = state.crowding();
     return state.fewest_copies_wanted() == zones.size() &&
@@ -52,8 +52,7 @@ Loads Balancer::empty_loads() const {
     Loads loads;
     for (const NodeRow& row : leader_.node_rows()) {
         if (!leader_.nodes.usable(row.id) || leader_.is_drained(row.id)) continue;
-        loads.add_node(
-            row.id, row.zone, leader_.nodes.at(row.id).total_bytes, host_of(row.address));
+        loads.add_node(row.id, row.zone, leader_.nodes.at(row.id).total_bytes, row.host);
     }
     return loads;
 }

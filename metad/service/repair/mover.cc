@@ -99,7 +99,7 @@ Holder Mover::holder(NodeId id, const ChunkRow& chunk) const {
     for (const NodeRow& row : leader_.node_rows()) {
         if (row.id != id) continue;
         result.zone = row.zone;
-        result.host = host_of(row.address);
+        result.host = row.host;
     }
     if (leader_.is_in_maintenance(id)) result.standing = Holder::in_maintenance;
     if (node.full) result.standing = Holder::full;

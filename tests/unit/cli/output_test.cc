@@ -110,9 +110,10 @@ TEST_CASE("output: doctor fails for a problem, but not for advice or a muted pro
 }
 
 TEST_CASE("output: doctor finds chunkds that share a host under different addresses") {
-    std::string boot_id = "a", zone;
+    std::string boot_id = "a", zone, host;
     bool is_found = false;
     SUBCASE("without a zone") { is_found = true; }
+    SUBCASE("that placement knows as one") { host = "127.0.0.2"; }
     SUBCASE("in one zone") { zone = "rack"; }
     SUBCASE("of a release without boot IDs") { boot_id = ""; }
     ScriptedMetad metad, first("127.0.0.2"), second("127.0.0.3");
@@ -122,7 +123,9 @@ TEST_CASE("output: doctor finds chunkds that share a host under different addres
                              {"id", std::to_string(nodes.size())},
                              {"boot_id", node == &metad ? std::string("b") : boot_id}};
         node->reply("GET /status", status.indented());
-        nodes.push_back({{"address", node->address}, {"zone", zone}});
+        nodes.push_back({{"address", node->address},
+                         {"zone", zone},
+                         {"placement_host", Json::unless_empty(host)}});
     }
     metad.reply("GET /nodes", api_list(nodes).json.indented());
     metad.reply("GET /cluster/health", R"({"problems": []})");

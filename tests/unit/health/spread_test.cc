@@ -5,13 +5,53 @@
 namespace lumeofs::client_test {
 namespace {
 
+// Each chunkd gets an address of its own.
+void restart_on_kernel(Site& site, size_t i, const std::string& boot_id) {
+    site.restart_chunkd(i, [=](chunkd::ChunkdConfig& config) {
+        config.address = "127.0.1." + std::to_string(i + 1);
+        config.boot_id = boot_id;
+    });
+}
+
+TEST_CASE("host identity: it outlasts a reboot and a leader, and follows a moved chunkd (I41)") {
+    Site site(3, 4);
+    const auto hosts = [&] {
+        site.run_for(15 * kSecond);
+        std::string last_digits;
+        for (size_t i = 0; i < 4; ++i) {
+            const Json node = site.get("/nodes/" + chunkd_name(NodeId{Site::chunkd_id(i)}));
+            last_digits += node["placement_host"].text().substr(8);
+        }
+        return last_digits;
+    };
+    for (size_t i = 0; i < 4; ++i) restart_on_kernel(site, i, i < 3 ? "a" : "b");
+    CHECK(hosts() == "1114");
+    CHECK(site.reports("3 replicas share 2 hosts"));
+
+    const uint64_t digest = site.leading().state().crowding().digest;
+    for (size_t i = 0; i < 3; ++i) site.kill_chunkd(i);
+    for (size_t i = 0; i < 3; ++i) {
+        restart_on_kernel(site, i, "a, rebooted");
+        if (i == 1) site.change_leader();
+        CHECK(hosts() == "1114");
+        CHECK(site.leading().state().crowding().digest == digest);
+    }
+
+    restart_on_kernel(site, 2, "c");
+    CHECK(hosts() == "1134");
+    CHECK(!site.reports("ZONE_SHORT"));
+}
+
 TEST_CASE("chunks are spread over three hosts or zones") {
     Site site(1, 6);
     const auto mount = site.mount();
-    bool by_zone = false, is_coded = false;
+    bool by_zone = false, by_kernel = false, is_coded = false;
     SUBCASE("replicas over hosts") {}
     SUBCASE("replicas over zones") { by_zone = true; }
+    SUBCASE("replicas over hosts with several addresses") { by_kernel = true; }
     SUBCASE("shards over hosts") {
+        SUBCASE("with one address") {}
+        SUBCASE("with several addresses") { by_kernel = true; }
         is_coded = true;
         REQUIRE(mount
                     ->status([&](const StatusDone& done) {
@@ -37,6 +77,10 @@ TEST_CASE("chunks are spread over three hosts or zones") {
     CHECK(!site.reports("ZONE_SHORT"));
 
     for (size_t i = 0; i < 6; ++i) {
+        if (by_kernel) {
+            restart_on_kernel(site, i, std::to_string(i % 3));
+            continue;
+        }
         site.restart_chunkd(i, [=](chunkd::ChunkdConfig& config) {
             (by_zone ? config.zone : config.address) = "127.0.1." + std::to_string(i % 3 + 1);
         });

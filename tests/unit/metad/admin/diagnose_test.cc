@@ -3,6 +3,7 @@
 
 #include <doctest/doctest.h>
 
+#include "common/base/words.h"
 #include "metad/service/repair/planner.h"
 
 namespace lumeofs::metad {
@@ -286,6 +287,19 @@ TEST_CASE("a node is not emptied if the others are too few, too full or in too f
     CHECK(why_not([](Facts& f) {
               f.chunkds[1].zone = f.chunkds[2].zone = "a";
           }).starts_with("2 zones"));
+}
+
+TEST_CASE("host identity: a metad at another address is elsewhere only on another kernel") {
+    Facts facts = all_well();
+    for (ChunkdFacts& node : facts.chunkds) node.address = "10.0.0.1:1";
+    CHECK(has_metad_elsewhere(facts));
+    facts.chunkds[1].address = "10.0.0.2:1";
+    CHECK(!has_metad_elsewhere(facts));
+    facts.seen[chunkd_name(NodeId{101})].status.json.set("boot_id", "a");
+    set_in_status(facts, "boot_id", "a");
+    CHECK(!has_metad_elsewhere(facts));
+    set_in_status(facts, "boot_id", "b");
+    CHECK(has_metad_elsewhere(facts));
 }
 
 }  // namespace lumeofs::metad

@@ -3,6 +3,11 @@
 
 #include <doctest/doctest.h>
 
+#include "metad/namespace/records/cluster.h"
+#include "metad/service/boot_reports.h"
+#include "metad/service/leader/cluster_space.h"
+#include "tests/unit/metad/service/leader_fixture.h"
+
 namespace lumeofs::metad {
 
 TEST_CASE("a file system counts once for all data directories of its host") {
@@ -13,15 +18,52 @@ TEST_CASE("a file system counts once for all data directories of its host") {
     const wire::DiskInfoT unidentified = disk;
     disk.file_system = 7;
     SharedDisks shared;
-    shared.add("10.0.0.1:1", {disk, disk});
-    shared.add("10.0.0.1:2", {disk, unidentified, unidentified});
-    shared.add("10.0.0.2:1", {disk});
-    const NodeSpace first = shared.share_of("10.0.0.1:1", {disk, disk}, {1'800, 1'220});
+    shared.add("10.0.0.1", {disk, disk});
+    shared.add("10.0.0.1", {disk, unidentified, unidentified});
+    shared.add("10.0.0.2", {disk});
+    const NodeSpace first = shared.share_of("10.0.0.1", {disk, disk}, {1'800, 1'220});
     CHECK(first.total == 600);
     CHECK(first.free == 420);
-    CHECK(shared.share_of("10.0.0.1:2", {disk, unidentified, unidentified}, {2'700, 1'830}).free ==
+    CHECK(shared.share_of("10.0.0.1", {disk, unidentified, unidentified}, {2'700, 1'830}).free ==
           1'430);
-    CHECK(shared.share_of("10.0.0.2:1", {disk}, {900, 610}).free == 610);
+    CHECK(shared.share_of("10.0.0.2", {disk}, {900, 610}).free == 610);
+}
+
+TEST_CASE_FIXTURE(LeaderFixture, "host identity: df counts a shared disk once from format 3 on") {
+    BootReports reports(*leader);
+    wire::ApplyNodeT op;
+    for (const uint64_t id : fs.nodes) {
+        op.node = id;
+        op.address = "10.0.0." + std::to_string(id) + ":1";
+        REQUIRE(fs.command(op).errc == 0);
+        LiveNode& node = leader->nodes.at(NodeId{id});
+        wire::DiskInfoT& disk = node.disks.emplace_back();
+        disk.file_system = 7;
+        disk.total_bytes = disk.unallocated_bytes = node.total_bytes;
+        reports.hear(NodeId{id}, "boot");
+    }
+    const auto free_bytes = [&] {
+        run();
+        Policy policy;
+        policy.replicas = 3;
+        return cluster_space(*leader, policy, false).free;
+    };
+    const uint64_t whole = uint64_t{1} << 40, proposed = consensus.proposed;
+    CHECK(free_bytes() == whole);
+    REQUIRE(fs.command(record::Format{3}.save()).errc == 0);
+    reports.hear(NodeId{11}, "boot");
+    CHECK(free_bytes() == whole / 3);
+
+    op.boot_id.assign(kBootIdBytesMax + 1, 'x');
+    CHECK_ERRC(fs.command(op), toobig);
+    reports.hear(NodeId{11}, op.boot_id);
+    reports.hear(NodeId{12}, "boot");
+    CHECK(consensus.proposed == proposed + 3);
+
+    op.boot_id.clear();
+    op.new_incarnation = true;
+    REQUIRE(fs.command(op).errc == 0);
+    CHECK(free_bytes() == whole / 2);
 }
 
 }  // namespace lumeofs::metad

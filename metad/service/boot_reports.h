@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+// BootReports: commits the boot ID in a heartbeat if it changes which chunkds share a host
+// (metad/placement/host_identity.h). A failed commit is repeated with the next heartbeat.
+// single-thread: the metad loop.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "metad/placement/host_identity.h"
+#include "metad/service/leader/leader.h"
+
+namespace lumeofs::metad {
+
+class BootReports {
+public:
+    explicit BootReports(Leader& leader) : leader_(leader) {}
+
+    void hear(NodeId node, const std::string& boot_id);
+
+private:
+    void commit(NodeId node, const std::string& boot_id);
+
+    Leader& leader_;
+    std::map<NodeId, std::string> before_format_;  // heard while they could not be stored
+    std::optional<uint64_t> nodes_version_;        // of the next two
+    HostBoots boots_;
+    std::set<NodeId> unchanged_;
+    std::set<NodeId> committing_;
+};
+
+}  // namespace lumeofs::metad
