@@ -5,6 +5,11 @@
 
 #include "common/wire/messages.h"
 #include "common/wire/mirror.h"
+#include "schema/chunk_packing_generated.h"
+#include "schema/cluster_packing_generated.h"
+#include "schema/common_packing_generated.h"
+#include "schema/meta_packing_generated.h"
+#include "schema/mirror_packing_generated.h"
 
 namespace lumeofs::wire {
 namespace {

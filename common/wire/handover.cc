@@ -6,6 +6,8 @@
 #include <string>
 
 #include "common/base/limits.h"
+#include "schema/common_packing_generated.h"
+#include "schema/handover_packing_generated.h"
 
 namespace lumeofs::wire {
 namespace {
