@@ -41,7 +41,14 @@ add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wswitch-enum
 # Off by default: a new compiler's warnings must not stop a user's or a packager's build.
 option(LUMEO_DEVELOPMENT "Treat warnings as errors, and trade memory for compile time" OFF)
 if(LUMEO_DEVELOPMENT)
-    add_compile_options(-Werror $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1000000>)
+    add_compile_options(-Werror)
+endif()
+if(LUMEO_DEVELOPMENT OR LUMEO_SANITIZE OR LUMEO_PLANTED_BUGS)
+    add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1000000>)
+endif()
+option(LUMEO_LINE_NUMBERS "Off: the same machine code without debug information, built sooner" ON)
+if(NOT LUMEO_LINE_NUMBERS)
+    add_compile_options(-g0)
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # False positives for the inactive member of std::variant and std::optional.
