@@ -16,12 +16,16 @@ function(lumeo_unit name dir)
     endif()
     set_target_properties(unit_${name} PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
     target_link_libraries(unit_${name} PRIVATE ${UNIT_LINKS} lumeo_test_main)
+    if(NOT LUMEO_SANITIZE AND NOT dir MATCHES "^common/")
+        target_link_libraries(unit_${name} PRIVATE ${TCMALLOC_LIBRARY})  # as the daemons do
+    endif()
     # Only where there is some: a path in the command keeps a compiler cache from serving other clones.
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/testdata)
         target_compile_definitions(unit_${name} PRIVATE
             LUMEO_TESTDATA="${CMAKE_CURRENT_SOURCE_DIR}/${dir}/testdata")
     endif()
     lumeo_test(unit_${name} unit COMMAND $<TARGET_FILE:unit_${name}>)
+    lumeo_test(unit_${name}_long unit LONG unit COMMAND env LUMEO_LONG=1 $<TARGET_FILE:unit_${name}>)
 endfunction()
 
 # The programs that the tests of planted bugs run; see tests/sim/PLANTED.md.
@@ -52,7 +56,7 @@ endfunction()
 lumeo_unit(base common/base LINKS lumeo_base)
 lumeo_unit(coding common/coding LINKS lumeo_coding)
 lumeo_unit(env common/env LINKS lumeo_env)
-lumeo_unit(wire common/wire LINKS lumeo_wire)
+lumeo_unit(wire common/wire MESSAGES LINKS lumeo_wire)
 lumeo_unit(auth common/auth LINKS lumeo_auth)
 lumeo_unit(rpc common/rpc LINKS lumeo_rpc)
 lumeo_unit(config common/config LINKS lumeo_config)
@@ -82,7 +86,7 @@ lumeo_planted(metad_service metad.cut_off_keeps_chunks CASE "who is cut off from
 lumeo_planted(metad_service metad.grants_begin_anew CASE "grants and recalls of a new leader*")
 lumeo_planted(metad_service metad.late_word_counts CASE "the repeat of an old acknowledgement*")
 lumeo_planted(metad_service metad.removed_is_not_told CASE "nobody but the removed is told*")
-lumeo_test(unit_metad_service_large unit LONG simulator
+lumeo_test(unit_metad_service_large unit LONG unit
     COMMAND $<TARGET_FILE:unit_metad_service> --no-skip "-tc=*1\\,000\\,000 chunks*")
 lumeo_unit(metad_admin metad/admin MESSAGES LINKS lumeo_metad_admin)
 lumeo_unit(store chunkd/store LINKS lumeo_store lumeo_simdisk)
@@ -114,7 +118,7 @@ lumeo_doctest(lumeo_client_fixture MESSAGES)
 target_link_libraries(lumeo_client_fixture PUBLIC lumeo_simcluster)
 lumeo_unit(client client MESSAGES LINKS lumeo_client_fixture)
 target_sources(unit_client PRIVATE client/append_kernel.cc)
-lumeo_test(unit_client_models unit LONG simulator
+lumeo_test(unit_client_models unit LONG unit
     COMMAND env LUMEO_TEST_FACTOR=4 $<TARGET_FILE:unit_client> "-tc=random operations*")
 lumeo_planted(client chunkd.cloned_too_early CASE "a cloned chunk keeps its origin*")
 lumeo_planted(client chunkd.copy_over_newer CASE "a joiner keeps a write*")
@@ -152,6 +156,8 @@ lumeo_planted(outage metad.declared_beside_writer metad.silent_is_ended metad.re
     metad.replay_unchecked metad.incomplete_replaces client.log_not_replayed
     client.tail_not_kept client.reclaim_unchecked client.nothing_salvaged
     client.lost_lock_guards_nothing metad.lock_taken_unrecorded metad.abandoned_tail_stays)
+lumeo_planted(outage metad.replay_trusts_ctime metad.lost_writer_forgotten
+    client.first_write_unannounced FILE "*last_change_test.cc")
 lumeo_planted(outage client.shared_directory_logged metad.seen_directory_private client.every_close_early
     client.pending_file_opens client.backlog_unbounded client.removal_overtakes_data
     FILE "*acknowledgement_test.cc")
@@ -172,8 +178,6 @@ lumeo_planted(leases metad.writer_ignores_readers metad.holder_skips_recall meta
     client.appends_conflict metad.leases_not_inherited
     client.pages_of_any_version client.compact_file_reads_zeros)
 lumeo_unit(erasure erasure MESSAGES LINKS lumeo_client_fixture)
-lumeo_test(unit_erasure_every_step unit LONG simulator SECONDS 180
-    COMMAND env LUMEO_LONG=1 $<TARGET_FILE:unit_erasure> "-tc=*between any two steps*")
 lumeo_unit(sharing sharing MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(sharing store.relatives_unshared metad.family_scatters chunkd.frozen_unsettled
     chunkd.only_known_writers_count)

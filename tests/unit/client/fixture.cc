@@ -302,8 +302,13 @@ void Cluster::forget_lease(uint64_t session, InodeId ino) {
 
 Bytes pattern(uint64_t seed, uint64_t size) {
     Bytes bytes(size);
-    for (uint64_t i = 0; i < size; ++i) {
-        bytes[i] = static_cast<uint8_t>((seed * 131 + i * 7 + i / 251) | 1);
+    constexpr uint64_t kPeriod = uint64_t{251} * 256;
+    uint8_t* const data = bytes.data();
+    for (uint64_t i = 0; i < size && i < kPeriod; ++i) {
+        data[i] = static_cast<uint8_t>((seed * 131 + i * 7 + i / 251) | 1);
+    }
+    for (uint64_t at = kPeriod; at < size; at += kPeriod) {
+        std::copy_n(data, std::min(kPeriod, size - at), data + at);
     }
     return bytes;
 }

@@ -10,13 +10,14 @@
 #include "client/inode/write_buffer.h"
 #include "common/base/planted_bug.h"
 #include "tests/unit/client/fixture.h"
+#include "tests/unit/tier.h"
 
 namespace lumeofs::client_test {
 namespace {
 
-uint64_t rounds(uint64_t usual) {
+uint64_t rounds(uint64_t full) {
     const char* factor = std::getenv("LUMEO_TEST_FACTOR");
-    return factor == nullptr ? usual : usual * std::strtoull(factor, nullptr, 10);
+    return factor ? full * std::strtoull(factor, nullptr, 10) : short_or_long(full / 3, full);
 }
 
 TEST_CASE("a flush waits for the bytes that have replaced its own") {

@@ -5,6 +5,7 @@
 #include "metad/server.h"
 #include "tests/support/world/cluster.h"
 #include "tests/unit/client/namer.h"
+#include "tests/unit/tier.h"
 
 namespace lumeofs::client_test {
 namespace {
@@ -146,7 +147,7 @@ TEST_CASE("spare chunks: their holder lies in no exported subtree") {
 }
 
 TEST_CASE("spare chunks: a series loses nothing when a server or the client's link fails") {
-    for (uint64_t seed = 1; seed <= 24; ++seed) {
+    for (uint64_t seed = 1; seed <= short_or_long(6, 24); ++seed) {
         CAPTURE(seed);
         Series series({.metads = 3, .chunkds = 4, .clients = 0}, seed % 2 == 0);
         Cluster& cluster = series.cluster;

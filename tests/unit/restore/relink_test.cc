@@ -2,6 +2,7 @@
 // After a restore, every file whose data still exists is readable.
 #include "common/base/planted_bug.h"
 #include "tests/unit/restore/restored_cluster.h"
+#include "tests/unit/tier.h"
 
 namespace lumeofs::client_test {
 namespace {
@@ -153,7 +154,7 @@ TEST_CASE("restore: deleted chunks return from the trash, durably") { restore_de
 
 TEST_CASE("restore: random histories return each file as of one moment") {
     const char* const seeds = std::getenv("LUMEO_MODEL_SEEDS");
-    for (uint64_t seed = 1; seed <= (seeds ? std::stoull(seeds) : 6); ++seed) {
+    for (uint64_t seed = 1; seed <= (seeds ? std::stoull(seeds) : short_or_long(2, 6)); ++seed) {
         CAPTURE(seed);
         restore_random_history(seed);
     }

@@ -5,6 +5,7 @@
 #include "common/base/inode_flags.h"
 #include "common/base/planted_bug.h"
 #include "tests/unit/snapshots/fixture.h"
+#include "tests/unit/tier.h"
 
 namespace lumeofs::client_test {
 namespace {
@@ -67,7 +68,7 @@ void await_changes(SnapshotCluster& c, uint64_t count) {
 }
 
 TEST_CASE("rollback: random trees come back, also after a leader kill, and it can be undone") {
-    for (uint64_t seed = 1; seed <= 8; ++seed) {
+    for (uint64_t seed = 1; seed <= short_or_long(3, 8); ++seed) {
         CAPTURE(seed);
         SnapshotCluster c(seed);
         Prng random(seed);

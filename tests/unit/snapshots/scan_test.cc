@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The changes between snapshots, and the largest directories, against what a mount shows.
 #include "tests/unit/snapshots/fixture.h"
+#include "tests/unit/tier.h"
 
 namespace lumeofs::client_test {
 namespace {
@@ -88,7 +89,7 @@ void check_changes(TreeState before, const TreeState& after, const std::vector<J
 }  // namespace
 
 TEST_CASE("snapshot diff: the changes turn one random tree into the other") {
-    for (uint64_t seed = 1; seed <= 8; ++seed) {
+    for (uint64_t seed = 1; seed <= short_or_long(4, 8); ++seed) {
         CAPTURE(seed);
         SnapshotCluster t(seed, 1);
         Prng random(seed);

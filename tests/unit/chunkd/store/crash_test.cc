@@ -7,6 +7,7 @@
 
 #include "common/base/planted_bug.h"
 #include "tests/unit/chunkd/store/oracle.h"
+#include "tests/unit/tier.h"
 
 namespace lumeofs::store {
 namespace {
@@ -160,7 +161,7 @@ TEST_CASE("a power cut at every disk operation of a trace") {
 TEST_CASE("many random traces, cut somewhere") {
     Quiet quiet;
     const char* soak = std::getenv("LUMEO_SOAK");  // so many more traces
-    const uint64_t last = 300 + (soak ? std::strtoull(soak, nullptr, 10) : 0);
+    const uint64_t last = short_or_long(150, 300) + (soak ? std::strtoull(soak, nullptr, 10) : 0);
     for (uint64_t seed = 100; seed < last; ++seed) {
         Prng random(seed);
         crash_at(seed, 1 + random.below(300), seed, 60);
@@ -170,7 +171,8 @@ TEST_CASE("many random traces, cut somewhere") {
 TEST_CASE("traces long enough to recycle the log") {
     Quiet quiet;
     const char* soak = std::getenv("LUMEO_SOAK");
-    const uint64_t last = 1012 + (soak ? std::strtoull(soak, nullptr, 10) / 20 : 0);
+    const uint64_t last =
+        short_or_long(1004, 1012) + (soak ? std::strtoull(soak, nullptr, 10) / 20 : 0);
     for (uint64_t seed = 1000; seed < last; ++seed) {
         Prng random(seed);
         crash_at(seed, 200 + random.below(1600), seed, 400);

@@ -10,6 +10,7 @@
 
 #include "chunkd/store/files/geometry.h"
 #include "tests/unit/chunkd/store/oracle.h"
+#include "tests/unit/tier.h"
 
 namespace lumeofs::store {
 namespace {
@@ -329,7 +330,8 @@ TEST_CASE("sharing: a power cut at every disk operation of a trace") {
 TEST_CASE("sharing: many random traces, cut somewhere") {
     Quiet quiet;
     const char* soak = std::getenv("LUMEO_SOAK");  // so many more traces
-    for (uint64_t seed = 2; seed < 100 + (soak ? std::strtoull(soak, nullptr, 10) : 0); ++seed)
+    const uint64_t end = short_or_long(26, 100) + (soak ? std::strtoull(soak, nullptr, 10) : 0);
+    for (uint64_t seed = 2; seed < end; ++seed)
         sharing_crash_at(seed, 1 + Prng(seed).below(400), 150);
 }
 

@@ -5,6 +5,7 @@
 #include "tests/support/world/sim_loop.h"
 #include "tests/support/world/sim_sqlite_vfs.h"
 #include "tests/unit/metad/namespace/random_trees.h"
+#include "tests/unit/tier.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -114,7 +115,7 @@ struct ScatteredFiles : Trees {
 
 TEST_CASE("cold pages: random commands and listings give the results of a warm database") {
     const char* more = std::getenv("LUMEO_MODEL_SEEDS");
-    for (uint64_t seed = 0; seed < (more ? std::stoull(more) : 4); ++seed) {
+    for (uint64_t seed = 0; seed < (more ? std::stoull(more) : short_or_long(2, 4)); ++seed) {
         CAPTURE(seed);
         ColdModel model(seed);
         ColdReplica cold(seed);

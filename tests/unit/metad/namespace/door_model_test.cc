@@ -7,6 +7,7 @@
 
 #include "common/base/prng.h"
 #include "tests/unit/metad/namespace/trees.h"
+#include "tests/unit/tier.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -235,7 +236,7 @@ private:
 };
 
 TEST_CASE("door model: files and snapshots read as it says, and no chunk is left at the end") {
-    for (uint64_t seed = 1; seed <= 20; ++seed) {
+    for (uint64_t seed = 1; seed <= short_or_long(6, 20); ++seed) {
         CAPTURE(seed);
         CHECK(DoorModel(seed).run(250) == "");
     }

@@ -3,6 +3,7 @@
 // the trash, snapshots anywhere, removed in any order and in pieces. Each snapshot must show what
 // the live tree showed when it was taken (I18), and the invariants must hold (I19, I20, I22, I23).
 #include "tests/unit/metad/namespace/random_trees.h"
+#include "tests/unit/tier.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -43,7 +44,7 @@ private:
 
 TEST_CASE("history model: snapshots stay as they were taken, and leave nothing") {
     const char* more = std::getenv("LUMEO_MODEL_SEEDS");
-    for (uint64_t seed = 0; seed < (more ? std::stoull(more) : 40); ++seed) {
+    for (uint64_t seed = 0; seed < (more ? std::stoull(more) : short_or_long(10, 40)); ++seed) {
         CAPTURE(seed);
         REQUIRE(HistoryModel(seed, 20 * kSecond).run(400, 20) == "");
     }
