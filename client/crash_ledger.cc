@@ -70,11 +70,14 @@ void read_lock(const CrashLedger::Record& record, wire::SavedClientT* state) {
 
 void read_page_versions(std::span<const CrashLedger::Record> records, wire::SavedClientT* state) {
     std::map<uint64_t, uint64_t> versions;
+    std::set<uint64_t> stored;
     for (const CrashLedger::Record& record : records) {
+        if (record.kind == CrashLedger::Kind::stores) stored.insert(record.values[kPagedInode]);
         if (record.kind == CrashLedger::Kind::pages)
             versions[record.values[kPagedInode]] = record.values[kPagedVersion];
     }
     for (const auto& handle : state->handles) {
+        handle->has_stores = stored.contains(handle->ino);
         if (!versions.contains(handle->ino)) continue;
         handle->attr = std::make_unique<wire::AttrT>();
         handle->attr->ino = handle->ino;
@@ -138,6 +141,7 @@ CrashLedger::CrashLedger(Loop& loop, Vfs& vfs, Grow grow, Nanos alive_at)
         note_metads();
         note_time_and_losses();
         for (auto next = pages_.begin(); next != pages_.end();) note_pages((next++)->first);
+        for (auto next = stores_.begin(); next != stores_.end();) note_pages((next++)->first);
     });
 }
 
@@ -277,6 +281,11 @@ void CrashLedger::locks_changed(InodeId ino) {
 void CrashLedger::note_pages(InodeId ino) {
     const InodePtr inode = mount_.inodes_.find(ino);
     const bool may_map = inode && inode->opens.mappers > 0;
+    if (!may_map || !inode->pages.has_stores) {
+        if (const auto gone = stores_.extract(ino)) remove(gone.mapped());
+    } else if (!stores_.contains(ino)) {
+        stores_[ino] = add({Kind::stores, 0, {ino.value}});
+    }
     const bool is_current = mount_.meta_.lease_valid() && !mount_.pages.any_stale();
     if (may_map && !is_current && pages_.contains(ino)) return;
     if (!may_map || inode->pages.lease == KernelPages::Lease::none) {

@@ -26,8 +26,9 @@ namespace lumeofs::client {
 
 class CrashLedger {
 public:
-    static constexpr uint32_t kVersion = 1;  // raise it when a record's layout or meaning changes
-    enum class Kind : uint32_t { free, header, metad, view, handle, lock, change, pages };
+    // Raise it when a record changes, or the layout of the file (fuse/serving/session_start.cc).
+    static constexpr uint32_t kVersion = 2;
+    enum class Kind : uint32_t { free, header, metad, view, handle, lock, change, pages, stores };
     struct Record {
         Kind kind = Kind::free;
         int32_t pid = 0;
@@ -78,6 +79,7 @@ private:
     std::map<InodeId, std::map<std::tuple<HandleId, int32_t, bool>, Slot>> locks_;
     std::unordered_map<InodeId, Slot> views_;
     std::map<InodeId, Slot> pages_;
+    std::map<InodeId, Slot> stores_;  // files with KernelPages::has_stores
     std::set<std::string> metads_;
     uint64_t losses_seen_ = 0;
     Timer changes_timer_;

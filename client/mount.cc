@@ -22,6 +22,14 @@ bool is_in_use(const Inodes::Table& active, InodeId ino) {
                      inode->pages.lease == KernelPages::Lease::shared);
 }
 
+std::vector<uint64_t> open_or_dirty(const Inodes& inodes) {
+    std::vector<uint64_t> found;
+    for (const auto& [ino, inode] : inodes.all()) {
+        if (inode->opens.wanted() || inode->dirty()) found.push_back(ino.value);
+    }
+    return found;
+}
+
 void declare_lent(const KernelView& kernel, Declared* all) {
     for (InodeId ino : kernel.lent()) {
         wire::OpenRecordT& record = all->opens.emplace_back();
@@ -77,7 +85,9 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
                {[this](const InodePtr& inode) { leases_.acquire(inode); },
                 [this](const InodePtr& inode, bool back) { leases_.on_released(inode, back); },
                 [this](const InodePtr& inode) { leases_.advance(inode); },
-                [this](Inode& inode, Errc why) { salvage.on_failure(inode, why); }}),
+                [this](Inode& inode, Errc why) { salvage.on_failure(inode, why); },
+                [this](const InodePtr& inode) { pages.give_up(inode); },
+                [this](const InodePtr& inode) { pages.abandon(inode); }}),
       quotas_(loop_, meta_, known_names_.log(), inodes_, flusher_),
       leases_(loop_,
               meta_,
@@ -149,6 +159,7 @@ MetaEvents Mount::meta_events() {
     on.on_locks_lost = [this](const auto& inodes) { lock_fence.on_locks_lost(inodes); };
     on.on_lapsed = [this] { leases_.on_lapsed(); };
     on.report_load = [this](auto* renewal) { report(renewal); };
+    on.files_in_use = [this] { return open_or_dirty(inodes_); };
     on.may_change = [this](int32_t pid) { return lost_locks.check(pid); };
     on.on_attached = [this] {
         quotas_.on_attached();

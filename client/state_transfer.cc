@@ -186,6 +186,7 @@ void StateTransfer::restore_handles(const wire::SavedClientT& state) {
         file->inode = is_lost ? lost.at(file->ino) : inodes.obtain(file->ino);
         Inode& inode = *file->inode;
         inode.lost = is_lost;
+        inode.pages.has_stores |= saved->has_stores;
         inode.opens.count(*file);
         if (saved->attr) inode.opens.attr = to_attr(*saved->attr);
         if (saved->errc == 0) continue;

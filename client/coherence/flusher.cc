@@ -21,19 +21,6 @@ constexpr Nanos kAllocateAgain = 100 * kMillisecond;
 constexpr Nanos kEarlyFlushAfter = 200 * kMillisecond;  // for marked and closed files
 constexpr Nanos kFlushMargin = 1 * kSecond;  // a flush takes time: begin before kDirtyAgeMax
 
-// An attribute that was set again since the commit was sent goes with the next one.
-template <typename T>
-void drop_if_same(std::optional<T>& now, const std::optional<T>& sent) {
-    if (now == sent) now.reset();
-}
-void drop_gathered(SetAttrs& gathered, const SetAttrs& sent) {
-    drop_if_same(gathered.mode, sent.mode);
-    drop_if_same(gathered.uid, sent.uid);
-    drop_if_same(gathered.gid, sent.gid);
-    drop_if_same(gathered.atime, sent.atime);
-    drop_if_same(gathered.mtime, sent.mtime);
-}
-
 }  // namespace
 
 Flusher::Flusher(OwnLoop& loop,
@@ -49,7 +36,14 @@ Flusher::Flusher(OwnLoop& loop,
       chunks_(chunks),
       inodes_(inodes),
       dirty_limit_(dirty_limit),
-      events_(std::move(events)) {}
+      events_(std::move(events)),
+      batches_(loop,
+               chunks,
+               {events_.need_sweep,
+                events_.on_pages_lost,
+                [this](const InodePtr& inode) { allocate(inode); },
+                [this](const InodePtr& inode) { pump(inode); },
+                [this](const InodePtr& inode, const auto& piece) { send_piece(inode, piece); }}) {}
 
 void Flusher::flush(const InodePtr& inode, bool data_only, StatusDone done) {
     if (inode->lost) return done(Status(Errc::io, "the session was ended"));
@@ -107,6 +101,7 @@ uint64_t Flusher::write_back(const InodePtr& inode, T op, MetaDone done) {
     any.Set(std::move(op));
     if (!goes_in_log(*inode) || !wire::fits_batch(any))
         return names_.write_back(std::move(any), std::move(done));
+    names_.log().note_version(inode->ino, inode->held->attr.version);
     names_.write_back_in_log(std::move(any), [inode, done = std::move(done)](MetaAnswer answer) {
         // A slot tries again for as long as it takes.
         if (!answer.status.is_ok()) inode->unwritten.goes_with_names = false;
@@ -122,7 +117,7 @@ uint64_t Flusher::write_back(const InodePtr& inode, T op, MetaDone done) {
 void Flusher::pump(const InodePtr& at) {
     const InodePtr inode = at;
     Unwritten& changes = inode->unwritten;
-    if (inode->lost || inode->lease.releasing()) return;
+    if (inode->lost || inode->lease.releasing() || changes.batch.failed) return;
     if (inode->held && inode->held->moving.refused && changes.buffer.empty() &&
         !changes.allocating) {
         inode->stay_inline();
@@ -153,6 +148,7 @@ void Flusher::pump(const InodePtr& at) {
 
 void Flusher::send_pieces(const InodePtr& inode, uint64_t target) {
     if (!inode->unwritten.parked.empty() && !inode->unwritten.allocating) allocate(inode);
+    if (batches_.advance(inode, target > 0)) return;
     WriteBuffer& buffer = inode->unwritten.buffer;
     while (buffer.pieces_in_flight() < kFullPiecesInFlight) {
         auto piece = buffer.take_full();
@@ -221,6 +217,7 @@ void Flusher::piece_done(const InodePtr& inode,
     if (!status.is_ok() && !inode->lost) {
         const bool gone = status.code() == Errc::noent || status.code() == Errc::stale;
         record_error(*inode, gone ? Status(Errc::io, "the chunk is gone") : status);
+        batches_.on_write_failed(inode);
     }
     account(inode);
     // Only a commit frees the memory of the tail.
@@ -240,7 +237,7 @@ void Flusher::suspend(Inode& inode, Reclaim reclaim) {
 
 void Flusher::allocate(const InodePtr& inode) {
     const std::vector<WriteBuffer::Piece>& parked = inode->unwritten.parked;
-    uint32_t first = UINT32_MAX;
+    uint32_t first = parked.empty() ? 0 : UINT32_MAX;
     for (const auto& piece : parked) first = std::min(first, chunk_index(piece.offset));
     uint32_t count = 1;
     for (bool more = true; more && count < kMaxChunksPerAllocate;) {
@@ -401,6 +398,7 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
         return commit_again(inode, commit, answer);
     }
     if (!ok) events_.on_failure(*inode, code);
+    if (!ok) batches_.on_write_failed(inode);
     if (commit.announces) held.announced = held.mtime_committed = true;  // also if it is refused
     if (!commit.partial || !ok) changes.committed = std::max(changes.committed, commit.covered);
     drop_gathered(held.gathered, commit.gathered);
@@ -541,8 +539,8 @@ void Flusher::borrow_from(CacheBudget& cache) {
 
 void Flusher::account(const InodePtr& inode) {
     Unwritten& changes = inode->unwritten;
-    dirty_bytes_ += changes.buffer.memory() - changes.accounted;
-    changes.accounted = changes.buffer.memory();
+    const uint64_t memory = PageBatches::charged_memory(*inode);
+    dirty_bytes_ += memory - std::exchange(changes.accounted, memory);
     tail_bytes_ += changes.tail_bytes - std::exchange(changes.tail_accounted, changes.tail_bytes);
     if (inode->dirty() && changes.dirty_since == 0) changes.dirty_since = loop_.now();
     if (inode->dirty()) changed_.insert(inode->ino);

@@ -16,6 +16,7 @@
 #include <set>
 #include <vector>
 
+#include "client/coherence/page_batches.h"
 #include "client/inode/commit.h"
 #include "client/inode/inodes.h"
 #include "client/inode/spare_pool.h"
@@ -35,6 +36,10 @@ struct FlusherEvents {
     std::function<void(const InodePtr&)> on_progress;
     // A write-back has failed, and its changes are about to be dropped.
     std::function<void(Inode&, Errc)> on_failure;
+    // The kernel must write the file's remaining mapped pages back.
+    std::function<void(const InodePtr&)> need_sweep;
+    // Mapped pages are lost, so the file's handles must fail.
+    std::function<void(const InodePtr&)> on_pages_lost;
 };
 
 class Flusher {
@@ -78,6 +83,7 @@ public:
     // The chunk of [offset, offset + length), if it was granted to us so far; else null.
     ChunkPtr writable_chunk(const Inode& inode, uint64_t offset, uint64_t length) const;
 
+    PageBatches& page_batches() { return batches_; }
     uint64_t dirty_bytes() const { return dirty_bytes_; }
     uint64_t writes_lost() const { return writes_lost_; }
 
@@ -132,6 +138,7 @@ private:
     std::set<InodeId> changed_;  // all files with unwritten changes, and some that had any
     std::deque<Task> room_waiters_;
     SparePool spares_;
+    PageBatches batches_;
 };
 
 }  // namespace lumeofs::client

@@ -296,14 +296,16 @@ void Pages::before_setattr(InodeId ino, const SetAttrs& attrs, const Task& done)
     const InodePtr inode = inodes_.find(ino);
     const bool sets_time = attrs.mtime && !attrs.size && inode && inode->pages.valid_end > 0 &&
                            !planted_bug("client.store_after_utimes");
+    if (attrs.size && inode) end_batch(inode);
     if (attrs.flags || sets_time) return collect_stores(ino, done);
     done();
 }
 
 void Pages::write_back(const InodePtr& inode, const Task& done) {
     if (!inode->lease.shared()) return done();
-    collect_stores(inode->ino,
-                   [=, this] { flusher_.flush(inode, [done](const Status&) { done(); }); });
+    const Task flush = [=, this] { flusher_.flush(inode, [done](const Status&) { done(); }); };
+    // Also while the lease is being taken again, which may end in a conflict.
+    inode->has_pages_alone() && inode->opens.mappers > 0 ? take_back(inode, flush) : flush();
 }
 
 void Pages::on_read_leases_gone() {
@@ -316,6 +318,17 @@ void Pages::on_read_leases_gone() {
 
 void Pages::on_lease_gone(const InodePtr& inode) {
     if (inode && inode->has_pages_alone() && inode->opens.mappers > 0) drop_stale(inode);
+}
+
+void Pages::abandon(const InodePtr& inode) {
+    on_lease_gone(inode);
+    leases_.abandon(inode->ino);
+}
+
+void Pages::end_batch(const InodePtr& inode) {
+    if (!std::exchange(inode->unwritten.batch.needs_sweep, false)) return;
+    flusher_.account(inode);
+    flusher_.pump(inode);
 }
 
 void Pages::tick() {
@@ -418,6 +431,7 @@ void Pages::sweep(const InodePtr& inode, Nanos patience) {
         inode->pages.refilled.clear();
         inode->pages.valid_end = 0;
         for (const Task& gone : std::exchange(inode->pages.gone, {})) gone();
+        end_batch(inode);
         inode->pages.revoked = false;
         if (stale_.erase(inode.get()) > 0 && stale_.empty()) {
             for (const Task& go : std::exchange(wait_for_fresh_, {})) go();

@@ -101,6 +101,7 @@ public:
     // that gets a lock does.
     void on_read_leases_gone();
     void on_lease_gone(const InodePtr& inode);
+    void abandon(const InodePtr& inode);  // its handles and mappings fail
     void tick();
     void when_fresh(Task go);
 
@@ -128,6 +129,7 @@ private:
     void ask_shared(const InodePtr& inode);
     void granted(const InodePtr& inode, KernelPages::Lease lease, const Status& status);
     void take_back(const InodePtr& inode, Task gone = {});
+    void end_batch(const InodePtr& inode);
     void drop_stale(const InodePtr& inode);
     void close(const InodePtr& inode, Nanos patience);
     void sweep(const InodePtr& inode, Nanos patience);

@@ -32,7 +32,20 @@ Commit begin_commit(Inode& inode, uint64_t covered, bool release, Nanos now) {
     return commit;
 }
 
+template <typename T>
+void drop_if_same(std::optional<T>& now, const std::optional<T>& sent) {
+    if (now == sent) now.reset();
+}
+
 }  // namespace
+
+void drop_gathered(SetAttrs& gathered, const SetAttrs& sent) {
+    drop_if_same(gathered.mode, sent.mode);
+    drop_if_same(gathered.uid, sent.uid);
+    drop_if_same(gathered.gid, sent.gid);
+    drop_if_same(gathered.atime, sent.atime);
+    drop_if_same(gathered.mtime, sent.mtime);
+}
 
 Commit begin_size_commit(Inode& inode, uint64_t covered, Nanos now) {
     const Held& held = *inode.held;

@@ -26,4 +26,7 @@ Commit begin_inline_commit(Inode& inode, uint64_t covered, Nanos now, wire::Writ
 // Only the times and attributes, ahead of an overwrite.
 Commit begin_announcement(Inode& inode);
 
+// An attribute that was set again since the commit was sent goes with the next one.
+void drop_gathered(SetAttrs& gathered, const SetAttrs& sent);
+
 }  // namespace lumeofs::client

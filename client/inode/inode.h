@@ -126,6 +126,8 @@ struct KernelPages {
     uint64_t valid_end = 0;      // the kernel has no valid page from here on
     uint64_t displaced_end = 0;  // of an answered append, if the kernel may not know it
     uint64_t watched_size = 0;   // as SizeWatch saw it last
+    uint32_t writes = 0;         // unanswered ones through the pages, which may lock a page
+    bool has_stores = false;     // the kernel has written a mapped page back
 };
 
 // The write lease was lost with changes pending, and is being taken again (leases.h).

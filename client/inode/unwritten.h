@@ -48,6 +48,17 @@ struct EarlyWrites {
     std::vector<Answered> answered;
 };
 
+// Mapped pages that must reach the cluster together (coherence/page_batches.h).
+struct PageBatch {
+    uint64_t last_page = 0;    // the number of its change
+    bool needs_sweep = false;  // the kernel may have further pages of the batch
+    bool failed = false;       // nothing more may be written
+    bool reading = false;      // the base
+    int allocations = 0;
+    WriteBuffer::Piece base;  // the chunk's bytes, for the gaps between the pages
+    uint64_t base_serial = 0;
+};
+
 // The user who opened a file for writing. A recovery copy belongs to that user.
 struct Author {
     uint32_t uid = 0;
@@ -81,6 +92,7 @@ struct Unwritten {
     bool allocating = false;
     std::vector<WriteBuffer::Piece> parked;  // in flight for the buffer, waiting for a chunk
     EarlyWrites early;
+    PageBatch batch;
     uint32_t error_count = 0;  // each handle tells the newest (writer.cc)
     Status error;
     Nanos error_logged_at = 0;

@@ -272,6 +272,26 @@ WriteBuffer::Piece WriteBuffer::take_from(Extents::iterator first) {
     return piece;
 }
 
+std::pair<uint64_t, uint64_t> WriteBuffer::waiting_span() const {
+    LFS_ASSERT(!waiting_.empty() && in_flight_.empty());
+    return {waiting_.begin()->first, waiting_.rbegin()->first + waiting_.rbegin()->second.used};
+}
+
+WriteBuffer::Piece WriteBuffer::take_joined(const Piece& base) {
+    const auto [from, to] = waiting_span();
+    Extent joined{Buffer::allocate(to - from), to - from, *numbers_.begin()};
+    uint8_t* const start = joined.block.mutable_data();
+    if (bytes_ < joined.used) {
+        LFS_ASSERT(base.offset <= from && to <= base.end());
+        std::memcpy(start, base.data.data() + (from - base.offset), joined.used);
+    }
+    for (auto it = waiting_.begin(); it != waiting_.end(); it = remove(it))
+        std::memcpy(start + (it->first - from), it->second.block.data(), it->second.used);
+    bytes_ = joined.used;
+    in_flight_[from] = joined;
+    return {from, joined.block};
+}
+
 void WriteBuffer::finish(uint64_t offset) {
     auto it = in_flight_.find(offset);
     if (it == in_flight_.end()) {

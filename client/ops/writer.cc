@@ -32,6 +32,27 @@ bool too_large(uint64_t offset, const Buffer& data) {
 
 }  // namespace
 
+bool Writer::batches_pages(const Inode& inode) const {
+    return inode.lease.shared() && locks_.has_any(inode.ino);
+}
+
+Done<uint64_t> Writer::track_pages(const InodePtr& inode, Way way, Done<uint64_t> done) {
+    if (way == Way::past_pages) return done;
+    if (way == Way::of_page) {
+        inode->pages.has_stores = true;
+        return [this, inode, done = std::move(done)](const Result<uint64_t>& written) {
+            if (!written && batches_pages(*inode)) flusher_.page_batches().fail(inode);
+            done(written);
+        };
+    }
+    ++inode->pages.writes;
+    if (inode->unwritten.batch.needs_sweep) flusher_.pump(inode);
+    return [inode, done = std::move(done)](const Result<uint64_t>& written) {
+        --inode->pages.writes;
+        done(written);
+    };
+}
+
 void Writer::submit(const Caller& caller,
                     const HandlePtr& file,
                     const WriteJob& job,
@@ -77,6 +98,8 @@ bool Writer::writes_through(const Handle& file, const WriteJob& job) const {
     const Inode& inode = *file.inode;
     // The error must reach the call that has caused it.
     if (job.way != Way::of_page && flusher_.is_short_of_space()) return true;
+    // Another mount has changed the file since the announcement. Repeating that might never end.
+    if (job.announced && inode.held->is_unknown_writer()) return true;
     if (!inode.lease.shared() || !file.may_map() || job.at_end) return false;
     if (job.way == Way::of_page && inode.may_store()) return false;  // a sweep's pages go together
     return locks_.holds_any() && !planted_bug("client.locked_write_buffered");
@@ -103,6 +126,17 @@ void Writer::admit(const Caller& caller,
         again.quota_asked = true;
         return quotas_.ask(inode, offset + size, [=, this] { write(caller, file, again, done); });
     }
+    // The inode must name this session before data is acknowledged that the empty file lacks (R3).
+    if (held.is_unknown_writer() && !job.announced && job.way != Way::of_page &&
+        !planted_bug("client.first_write_unannounced")) {
+        WriteJob again = job;
+        again.announced = true;
+        inode->unwritten.touch();
+        flusher_.account(inode);
+        return flusher_.flush(inode, [=, this](const Status& status) {
+            status.is_ok() ? write(caller, file, again, done) : done(status);
+        });
+    }
     has_begun(caller.fate);
     inode->unwritten.note_writer(job.way == Way::of_page ? 0 : caller.pid, file->author);
     held.written_by(caller);
@@ -112,6 +146,10 @@ void Writer::admit(const Caller& caller,
         job.way == Way::of_page ? Pages::under_passing(*inode, offset, job.data) : job.data,
         meta_.cluster_now());
     if (!job.at_end) inode->unwritten.last_overwrite = inode->last_change();
+    if (job.way == Way::of_page && batches_pages(*inode)) {
+        inode->unwritten.batch.last_page = inode->last_change();
+        inode->unwritten.batch.needs_sweep = inode->may_store();
+    }
     if (job.at_end)
         done = pages_.appended(inode, job.way, {job.offset, size}, offset, std::move(done));
     if (job.way != Way::of_page) {

@@ -26,6 +26,7 @@ struct WriteJob {
     // an old end]. `offset` is then where the kernel has it.
     bool at_end = false;
     bool quota_asked = false;
+    bool announced = false;  // by an empty commit (R3)
 };
 
 class Writer {
@@ -60,8 +61,11 @@ public:
     // not recall it.
     void close(const HandlePtr& file, StatusDone done);
     void fsync(const Caller& caller, const HandlePtr& file, bool datasync, StatusDone done);
+    // Wraps the final answer to a write, also one that timed out (coherence/page_batches.h).
+    Done<uint64_t> track_pages(const InodePtr& inode, Way way, Done<uint64_t> done);
 
 private:
+    bool batches_pages(const Inode& inode) const;
     void admit(const Caller& caller,
                const HandlePtr& file,
                const WriteJob& job,

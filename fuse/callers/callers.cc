@@ -173,8 +173,9 @@ bool has_open(pid_t pid, dev_t device, uint64_t ino) {
 }
 
 // "FROM-TO rw-s OFFSET MAJOR:MINOR INODE PATH"
-bool has_writable_mapping(pid_t pid, dev_t device, uint64_t ino) {
+std::optional<bool> has_writable_mapping(pid_t pid, dev_t device, uint64_t ino) {
     std::ifstream maps = about(pid, "maps");
+    if (maps.peek() == std::ifstream::traits_type::eof()) return std::nullopt;
     for (std::string line; std::getline(maps, line);) {
         std::istringstream fields(line);
         std::string skipped, mode;
@@ -190,7 +191,7 @@ bool has_writable_mapping(pid_t pid, dev_t device, uint64_t ino) {
     return false;
 }
 
-bool send_bus_error(pid_t thread) { return syscall(SYS_tkill, thread, SIGBUS) == 0; }
+bool kill_process_of(pid_t thread) { return syscall(SYS_tkill, thread, SIGKILL) == 0; }
 
 // "NUMBER DESCRIPTOR COMMAND …", or "running" if it has not fallen asleep yet. An unknown caller
 // counts as a process, because a needless EDEADLK does less harm than a wait without end.

@@ -41,11 +41,11 @@ bool is_dying(pid_t pid);
 bool belongs_to(pid_t pid, pid_t process);
 // Has it, or one of its ancestors, a descriptor of this inode on this mount?
 bool has_open(pid_t pid, dev_t device, uint64_t ino);
-// Has it a shared, writable mapping of that inode? False if it cannot be known. It may wait for a
+// Has it a shared, writable mapping of that inode? Unset if it cannot be known. It may wait for a
 // page fault of the process, and so needs a side thread.
-bool has_writable_mapping(pid_t pid, dev_t device, uint64_t ino);
+std::optional<bool> has_writable_mapping(pid_t pid, dev_t device, uint64_t ino);
 // Requires: the thread waits for our answer, so its number has not been reused.
-bool send_bus_error(pid_t thread);
+bool kill_process_of(pid_t thread);
 // Does it wait in F_SETLKW? FUSE does not tell that from F_OFD_SETLKW. True if it cannot be known.
 // Requires: it waits for our answer to a lock request.
 bool waits_as_process(pid_t pid);

@@ -26,7 +26,7 @@ public:
     void find_writable_mapping(pid_t thread,
                                dev_t device,
                                uint64_t ino,
-                               const std::function<void(bool)>& done) {
+                               const std::function<void(std::optional<bool>)>& done) {
         inspect([=](pid_t pid) { return has_writable_mapping(pid, device, ino); }, thread, done);
     }
     InspectionChoice& choice() { return choice_; }

@@ -19,24 +19,49 @@ Lock lock_from(const struct flock& range) {
     return lock;
 }
 
+// Answers only when the process dies, unless the file turns out to have had no stores. Any signal
+// ends the wait of an unidentified caller, which could otherwise never be killed.
+void block_unlock(const RequestPtr& request, const client::InodePtr& inode, const Status& status) {
+    client::Mount& mount = request->session().vfs().parts();
+    client::Caller caller = request->caller();
+    const client::StatusDone end =
+        mount.tracker.track_status(caller, "lost_unlock", inode->ino, [=](const Status& why) {
+            if (why.code() == Errc::timedout && !request->session().stopping())
+                return block_unlock(request, inode, status);
+            request->error(why.is_ok() ? status : Status(Errc::io));
+        });
+    if (!client::is_unidentified(caller.pid)) client::has_begun(caller.fate);
+    if (fuse_req_interrupted(request->raw()) != 0) mount.tracker.interrupt(caller.op);
+    mount.pages.when_fresh([=] {
+        if (!inode->pages.has_stores) return end(Status());
+        LFS_LOG(error,
+                "a process of user {} unlocks inode {}, whose mapped changes may be lost; this "
+                "mount cannot kill it, so the call blocks: restart the program",
+                caller.uid,
+                inode->ino.to_string());
+    });
+}
+
 // An unlock publishes the stores into a mapping, but programs such as SQLite ignore its result and
-// report a commit. The mapping of a lost file raises SIGBUS at its next use; U6 raises it now.
+// report a commit, so a failed one must not return (U6). SIGBUS would not do: it can be blocked or
+// handled, and the first process of a container ignores it.
 void answer_unlock(const RequestPtr& request, client::HandleId handle, const Status& status) {
     Session& s = request->session();
     const client::HandlePtr file = s.vfs().parts().handle(handle);
-    if (!file || !file->may_map() || !file->inode || !file->inode->lost || s.stopping())
+    if (!file || !file->may_map() || !file->inode || s.stopping()) return request->error(status);
+    if (!file->inode->lost && status.code() != Errc::io && status.code() != Errc::timedout)
         return request->error(status);
     const pid_t thread = request->caller().pid;
     const uint64_t ino = s.vfs().shown_number(file->ino).value;
-    s.inspector().find_writable_mapping(thread, s.device(), ino, [=](bool is_mapped) {
+    s.inspector().find_writable_mapping(thread, s.device(), ino, [=](std::optional<bool> maps) {
         if (request->session().stopping()) return;
-        if (!is_mapped) return request->error(status);
-        const bool is_sent = send_bus_error(thread);
+        if (maps && !*maps) return request->error(status);
+        if (!maps || !kill_process_of(thread)) return block_unlock(request, file->inode, status);
         LFS_LOG(error,
-                "thread {} unlocks inode {}, whose mapped changes may be lost: {}",
+                "killed the process of thread {}: it unlocked inode {}, whose mapped changes may "
+                "be lost",
                 thread,
-                ino,
-                is_sent ? "it gets SIGBUS" : "this mount may not send it SIGBUS");
+                ino);
         request->error(Status(Errc::io));
     });
 }

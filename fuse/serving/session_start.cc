@@ -24,6 +24,7 @@ namespace {
 using LedgerRecord = client::CrashLedger::Record;
 
 // A guard keeps only one file for its client, so a journal and the gate precede the ledger in it.
+// CrashLedger::kVersion covers this layout.
 size_t gate_offset(const InitFlags& flags) { return flags.resends() ? 0 : RequestJournal::kBytes; }
 size_t ledger_offset(const InitFlags& flags) { return gate_offset(flags) + kDeviceGateBytes; }
 
@@ -34,7 +35,9 @@ std::span<LedgerRecord> ledger_records(const SharedMemory& memory, const InitFla
 
 // The next open fails too, because the mapping may have outlived the program's descriptors.
 void report_lost_pages(uint64_t ino, wire::SavedClientT* state) {
-    for (const auto& handle : state->handles) handle->lost |= handle->ino == ino;
+    for (const auto& handle : state->handles) {
+        if (handle->ino == ino) handle->lost = handle->has_stores = true;
+    }
     wire::SavedLossesT& losses = *state->losses;
     losses.last_errc = static_cast<uint16_t>(Errc::io);
     if (std::ranges::any_of(losses.data, [ino](const auto& one) { return one->ino == ino; }))

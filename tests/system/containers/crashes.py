@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 from lab import sh, until
-from mounts import Mount, children_of, fails_with, is_mounted, synced
+from mounts import Mount, children_of, fails_with, is_mounted, mount_in_pod, synced
 
 HOLDER = """import fcntl, os
 lock = os.open("crashing/c/lock", os.O_RDWR | os.O_CREAT)
@@ -33,8 +33,8 @@ os.write(own, b"data")
 os.fsync(own)"""
 
 # Like SQLite, it ignores the result of its unlock.
-COMMITTER = """import contextlib, fcntl, mmap, os, resource, sys
-resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+COMMITTER = """import contextlib, fcntl, mmap, os, signal, sys
+signal.signal(signal.SIGBUS, signal.SIG_IGN)
 file = os.open(sys.argv[1], os.O_RDWR)
 mapping = mmap.mmap(file, 4_096, access=int(sys.argv[2]))
 fcntl.lockf(file, fcntl.LOCK_EX)
@@ -204,13 +204,38 @@ def lost_stores():
         assert programs[-1].stdout.readline() == b"stored\n"
     mount.kill_client()
     ends = [(one.communicate(b"\n", 120)[0], one.returncode) for one in programs]
-    assert ends == [(b"", -signal.SIGBUS), (b"committed\n", 0), (b"committed\n", 0)], ends
+    assert ends == [(b"", -signal.SIGKILL), (b"committed\n", 0), (b"committed\n", 0)], ends
     sh("umount --internal-only mapped")
+    mount.guard.wait(60)
+
+
+def lost_stores_of_unknown_process():
+    """U6: the unlock of a program that the client cannot kill blocks."""
+    mount = mount_in_pod("unseen")
+    programs = []
+    for index, access in enumerate((mmap.ACCESS_READ, mmap.ACCESS_WRITE, mmap.ACCESS_WRITE)):
+        os.close(synced(path := f"{mount.path}/unseen{index}", bytes(8_192)))
+        programs.append(subprocess.Popen([sys.executable, "-c", COMMITTER, path, str(access)],
+                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0))
+        assert programs[-1].stdout.readline() == b"stored\n"
+    assert Path("mnt/unseen2").read_bytes()[0] == 1  # now only the ledger knows of its store
+    guard = int(sh(f"pgrep --parent {mount.guard.pid}"))  # below unshare
+    os.kill(children_of(guard)[0], signal.SIGKILL)
+    reader, *writers = programs
+    assert reader.communicate(b"\n", 120)[0] == b"committed\n"
+    for writer in writers:
+        writer.stdin.write(b"\n")
+    until(lambda: Path(mount.log).read_text().count("so the call blocks") == len(writers))
+    for writer in writers:
+        writer.terminate()
+        assert (writer.communicate(timeout=60)[0], writer.returncode) == (b"", -signal.SIGTERM)
+    sh(f"umount --internal-only {mount.path}")
     mount.guard.wait(60)
 
 
 def crash(lab, _):
     lost_stores()
+    lost_stores_of_unknown_process()
     no_restart()
     mount = losses(lab)
     once_only(lab, mount)

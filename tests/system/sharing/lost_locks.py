@@ -2,7 +2,7 @@
 """Whoever counts on a lock that was taken away changes nothing. Bystanders go on."""
 import fcntl
 import os
-import sqlite3
+import signal
 import subprocess
 
 from lab import sh
@@ -18,6 +18,10 @@ lock, (locked, tell), (ended, end) = os.open("lock", os.O_RDONLY), os.pipe(), os
 if not os.fork():
     fcntl.flock(lock, fcntl.LOCK_EX); os.close(end); os.write(tell, b"."); os.read(ended, 1)
 else: os.read(locked, 1); subprocess.run(os.environ["THEN"], shell=True)"""
+IN_TRANSACTION = """import sqlite3
+database = sqlite3.connect("host0/db", isolation_level=None)
+database.executescript("pragma journal_mode=wal; create table t(x); begin immediate")
+print(flush=True); input(); database.close()"""
 HOLDERS = ('flock lock sh -c "$THEN"', f"exec 9>lock; flock 9; {THEN}", f"(flock 9; {THEN}) 9>lock",
            f"exec 9>lock 3<&0; flock 9; ({THEN}) <&3 &", f"python3 -c '{FORKS}'",
            f"python3 -c '{SHARES}'")
@@ -41,9 +45,11 @@ def lost_locks():
         sh(f"! lumeofs client break {inode} --host nope 2>&1", "not on the host 'nope'")
         sh(f"lumeofs client break 'inode {inode}'", f"inode {inode} +broken")
     # SQLite locks a second file.
-    database = sqlite3.connect("host0/db", isolation_level=None)
-    database.executescript("pragma journal_mode=wal; create table t(x); begin immediate")
-    sh("lumeofs client break /db", "(?s)/db +broken.*still hold(.*/db-shm +holds){3}")
-    sh("lumeofs client break /db-shm; sqlite3 host1/db 'insert into t values(1)'")
-    database.close()
+    with subprocess.Popen(["python3", "-c", IN_TRANSACTION], stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE) as database:
+        database.stdout.readline()
+        sh("lumeofs client break /db", "(?s)/db +broken.*still hold(.*/db-shm +holds){3}")
+        sh("lumeofs client break /db-shm; sqlite3 host1/db 'insert into t values(1)'")
+        database.communicate(b"\n")
+        assert database.returncode == -signal.SIGKILL  # U6
     print(f"ok lost locks: {len(HOLDERS)} kinds of holders")

@@ -2,6 +2,7 @@
 // The kernel's pages of a file. The test is the kernel: it reads them, and writes them back.
 #include <cstdlib>
 
+#include "client/mount.h"
 #include "common/base/planted_bug.h"
 #include "tests/unit/client/fixture.h"
 
@@ -64,6 +65,60 @@ struct Mapped {
     Bytes dirty;  // the first page
     std::vector<DataRange> swept, dropped;
     Task end_drop;
+};
+
+// A file that two mounts have open. The writer holds a lock, and has stored into three pages.
+struct LockedMapping {
+    explicit LockedMapping(uint64_t size = 8 * kBlockSize, const ClientOptions& options = {})
+        : before(pattern(1, size)), after(before), dirty{0, 2 * kBlockSize, size - kBlockSize} {
+        writer.emplace(cluster, uint64_t{1}, options).start();
+        other.start();
+        ino = other.written("f", before);
+        other_handle = other.open(ino)->handle;
+        writer->vfs->set_kernel([this](InodeId, const auto&, const Task& done) { sweep(done); },
+                                [](InodeId, const auto&, const Task& done) { done(); });
+        handle = writer->open(ino)->handle;
+        REQUIRE(finish(lock(LockType::write)) == Errc::ok);
+        REQUIRE(finish(begin<ReadData>([&](auto done) {
+                    writer->vfs->read_pages({}, handle, {0, size}, done);
+                })) == Errc::ok);
+        for (const uint64_t offset : dirty) ++after[offset];
+    }
+    template <typename T>
+    Errc finish(const std::shared_ptr<std::optional<Result<T>>>& call) {
+        REQUIRE(writer->turn([&] { return call->has_value(); }));
+        return call->value().code();
+    }
+    std::shared_ptr<std::optional<Result<Lock>>> lock(LockType type) {
+        return begin<Lock>([&](auto done) {
+            writer->vfs->lock({}, handle, {.owner = 1, .type = type}, LockWish::once, done);
+        });
+    }
+    void write_page(uint64_t offset, Way way, const Done<uint64_t>& done) {
+        const Buffer page = Buffer::copy_of(View(after).subspan(offset, kBlockSize));
+        writer->vfs->write({}, handle, offset, page, done, Append::no, Sync::none, way);
+    }
+    void send_dirty_page(const Task& done) {
+        const uint64_t offset = dirty.extract(dirty.begin()).value();
+        write_page(offset, Way::of_page, [done](const auto&) { done(); });
+    }
+    void sweep(const Task& done) {
+        writer->loop.after(5 * kMillisecond, [=, this] {
+            if (blocks_sweep) return sweep(done);
+            dirty.empty() ? done() : send_dirty_page([=, this] { sweep(done); });
+        });
+    }
+    Bytes stored() { return *other.read(other_handle, 0, before.size()); }
+    uint64_t chunk_writes() { return writer->vfs->parts().chunks().last_write_number(); }
+
+    Cluster cluster;
+    Bytes before, after;
+    std::set<uint64_t> dirty;
+    bool blocks_sweep = false;
+    std::optional<TestClient> writer;
+    TestClient other{cluster, 2};
+    InodeId ino;
+    HandleId handle = 0, other_handle = 0;
 };
 
 }  // namespace
@@ -235,6 +290,84 @@ TEST_CASE("the pages of a read that was given up are swept") {
     REQUIRE(t.a.turn([&] { return page->has_value(); }));
     REQUIRE(t.b.open(t.ino).is_ok());
     CHECK(t.swept.size() == 1);
+}
+
+TEST_CASE("a page batch is one chunk write, even beyond the write-back limit") {
+    ClientOptions options;
+    options.dirty_limit = kBlockSize;
+    for (const uint64_t size : {uint64_t{8} * kBlockSize, kMaxIoBytes, kMaxIoBytes + kBlockSize}) {
+        LockedMapping t(size, options);
+        CHECK(t.finish(t.lock(LockType::none)) == Errc::ok);
+        CHECK(t.chunk_writes() == (size <= kMaxIoBytes ? 1 : 3));
+        CHECK(t.stored() == t.after);
+    }
+}
+
+TEST_CASE("a page batch is whole or absent after a crash at any time") {
+    bool is_unlocked = false;
+    for (Nanos delay = 0; !is_unlocked; delay += 2 * kMillisecond) {
+        CAPTURE(delay);
+        REQUIRE(delay < kSecond);
+        LockedMapping t;
+        t.send_dirty_page([] {});
+        t.writer->vfs->parts().flush_all([] {});
+        const auto unlocked = t.lock(LockType::none);
+        t.cluster.run_for(delay);
+        is_unlocked = unlocked->has_value();
+        t.writer.reset();
+        const Bytes stored = t.stored();
+        CHECK((stored == t.after || (stored == t.before && !is_unlocked)));
+    }
+}
+
+TEST_CASE("a page batch that the kernel starts collects the remaining pages") {
+    LockedMapping t;
+    t.send_dirty_page([] {});
+    t.cluster.run_for(6 * kSecond);
+    CHECK(t.chunk_writes() == 1);
+    t.writer.reset();
+    CHECK(t.stored() == t.after);
+}
+
+TEST_CASE("a page batch does not hold up a call that blocks its sweep") {
+    LockedMapping t;
+    t.send_dirty_page([] {});
+    t.blocks_sweep = true;
+    const auto unlocked = t.lock(LockType::none);
+    SUBCASE("a write through the pages") {
+        CHECK(t.finish(begin<uint64_t>([&](auto done) {
+            t.write_page(kBlockSize, Way::through_pages, done);
+        })) == Errc::ok);
+    }
+    SUBCASE("a truncation") { CHECK(t.writer->truncate(t.ino, t.before.size() + 1).is_ok()); }
+    t.blocks_sweep = false;
+    CHECK(t.finish(unlocked) == Errc::ok);
+    CHECK(t.stored() == t.after);
+}
+
+TEST_CASE("a page batch that loses a page fails the file's handles") {
+    ClientOptions options;
+    options.soft = true;
+    options.timeo = kSecond;
+    LockedMapping t(8 * kBlockSize, options);
+    t.writer->cut_off();
+    t.cluster.run_for(6 * kSecond);
+    t.send_dirty_page([] {});
+    t.cluster.run_for(2 * kSecond);
+    t.writer->join_again();
+    t.cluster.run_for(10 * kSecond);
+    CHECK(t.writer->read(t.handle, 0, 1).code() == Errc::io);
+    CHECK(t.stored() == t.before);
+}
+
+TEST_CASE("a page batch that a full cluster refuses fails the file's handles") {
+    LockedMapping t;
+    REQUIRE(t.writer->truncate(t.ino, 0).is_ok());
+    REQUIRE(t.writer->truncate(t.ino, t.before.size()).is_ok());
+    t.cluster.fill_chunkds();
+    t.cluster.run_for(3 * kSecond);
+    t.finish(t.lock(LockType::none));
+    CHECK(t.writer->read(t.handle, 0, 1).code() == Errc::io);
 }
 
 }  // namespace lumeofs::client_test
