@@ -7,7 +7,7 @@ from lab import ELECTION, sh, until
 from load import TRASH_SECONDS
 from machines import PATIENCE_SECONDS, query
 from resources import places_of
-from states import Mismatch, data_of
+from states import UPLOAD_PREFIX, Mismatch, data_of
 
 
 def everything_survives_a_power_failure_of_all_hosts(site, users, snapshots):
@@ -42,16 +42,16 @@ def cold_data_leaves_the_flash(_site, users, _snapshots):
             until(lambda: is_cold(user, name), PATIENCE_SECONDS)
 
 
-def quota_usage_is_exact(_site, users, _snapshots):
-    """The sessions of the failed hosts may still hold deleted files."""
+def quota_usage_is_exact(site, users, _snapshots):
+    """The sessions of the failed hosts give up their deleted files without an eviction."""
     def is_exact():
-        for session in query("client list")["items"]:
-            if session["state"] == "dormant":
-                sh(f"lumeofs client evict {session['id']}")
         usage = {one["id"]: one["used_bytes"] for one in query("quota report")["items"]
                  if one["kind"] == "user"}
         for user in users:
             size = sum(map(size_of, user.model.values()))
+            # A gateway that fails while it removes an ended upload leaves it to the hourly expiry.
+            size += sum(path.stat().st_size
+                        for path in user.home(site.machines[0]).glob(UPLOAD_PREFIX + "*/*"))
             assert usage[user.uid] == size, f"{user.name} has {size} bytes, not {usage[user.uid]}"
         return True
 
@@ -61,6 +61,8 @@ def quota_usage_is_exact(_site, users, _snapshots):
 def the_cluster_is_healthy(site, *_):
     site.check_processes()
     until(lambda: site.status()["health"] == "healthy", PATIENCE_SECONDS)
+    until(lambda: all(one["code"] != "CLIENT_DORMANT" for one in site.status()["problems"]),
+          PATIENCE_SECONDS)
 
 
 def planted_damage_is_found(site, users, snapshots):

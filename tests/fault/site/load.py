@@ -7,7 +7,7 @@ import shutil
 import subprocess
 import threading
 import time
-from collections import deque
+from collections import Counter, deque
 
 from bench.rig.payload import MIB
 from bench.rig.sandbox import opened
@@ -43,6 +43,13 @@ class Load:
     def __init__(self, user, own_machine):
         self.user, self.own_machine, self.dice = user, own_machine, user.dice
         self.numbers, self.deleted = itertools.count(), deque(maxlen=20)
+        self.operations = self.shuffled_rounds()
+
+    def shuffled_rounds(self):
+        """Each round has the exact weights, so that chance does not look like growth."""
+        names = list(Counter(self.WEIGHTS).elements())
+        while True:
+            yield from self.dice.sample(names, len(names))
 
     def steps(self, rate, rushing):
         user, audited = self.user, 0
@@ -69,7 +76,7 @@ class Load:
         elif len(self.files()) < self.FILES:
             operation = "create"
         else:
-            operation, = dice.choices(list(self.WEIGHTS), self.WEIGHTS.values())
+            operation = next(self.operations)
         with machine.in_use(), acting_as(user.uid):
             if getattr(self, operation)(machine) is not False:
                 user.counts[operation] += 1

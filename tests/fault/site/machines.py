@@ -156,6 +156,7 @@ class Machine:
 class Site:
     def __init__(self):
         self.dir, self.bin, self.tag, self.failed_at = os.getcwd(), f"{BUILD}/bin", "", 0
+        self.dead_sessions = set()
         os.environ.update(ALLOCATOR_SETTINGS)
         sh("""chmod 755 .; mount -t tmpfs run /run; ip netns attach switch 1
               ip link add bridge address 02:00:00:00:00:fe type bridge
@@ -202,6 +203,23 @@ class Site:
                 os.kill(pid, signal.SIGKILL)
         for one in victims:
             one.remove_remains()
+
+    def note_dead_sessions(self, victim):
+        """Before the host returns, and opens new ones under the same name."""
+        self.dead_sessions |= {one["id"] for one in query("client list")["items"]
+                               if one["host"] == victim.name}
+
+    def wait_until_fenced(self):
+        """Until no request of a failed host can take effect, and no other waits for a recall."""
+        def is_fenced():
+            down = {one.name for one in self.machines if not one.is_up}
+            for one in query("client list")["items"]:
+                is_dead = one["host"] in down or one["id"] in self.dead_sessions
+                assert one["state"] == "dormant" or (
+                    not is_dead and one["connected"] and not one["owes"]), f"not fenced: {one}"
+            return True
+
+        until(is_fenced, PATIENCE_SECONDS)
 
     def restore_power(self, victims):
         for one in victims:

@@ -10,7 +10,7 @@ from bench.rig.sandbox import LIBC
 from bench.rig.soak.content import size_of
 from gateways import create_access_key
 from lab import ELECTION, sh
-from machines import FENCED_SECONDS, HttpsClient, Interrupted
+from machines import HttpsClient, Interrupted
 from states import UNPACKING, Change, data_of, differences, expect, read_tree
 
 AUDITOR = 2000  # can read the users' files only through their default ACLs
@@ -108,7 +108,7 @@ class User:
     def settle(self):
         """Verifies the outcome of an interrupted change, and removes its partial results."""
         while change := self.pending:
-            time.sleep(FENCED_SECONDS)
+            self.site.wait_until_fenced()
             machine = self.site.pick(self.dice)
             with suppress(Interrupted):
                 reading = self.read_all(machine)
