@@ -34,6 +34,25 @@ constexpr int kFirstWithSums = 11;  // revision
 static_assert(Db::kRevision == kDatabaseRevisionAtStart,
               "open_database() would end the way back: see docs/UPGRADE.md");
 
+// Their statements are prepared on first use, which would stop a metad that is already serving.
+Status check_late_tables(Db& db) {
+    if (!LateTables(db).exist()) return {};
+    Statement stored(db, "SELECT 1 FROM sqlite_master WHERE sql=CAST(? AS TEXT)");
+    const std::string_view all = LateTables::kCreate;
+    for (size_t at = 0; at < all.size();) {
+        const std::string_view definition = all.substr(at, all.find(';', at) - at);
+        at += definition.size() + 1;
+        if (stored.start(definition).next() || db.failed()) continue;
+        const std::string_view head = definition.substr(0, definition.find('('));
+        return Status(Errc::config,
+                      fmt::format("{} is missing or different: a development build of cluster "
+                                  "format 3 has written this database. Start that build, and copy "
+                                  "the files to a new cluster",
+                                  head.substr(head.find(' ') + 1)));
+    }
+    return {};
+}
+
 }  // namespace
 
 StateMachine::StateMachine(const StateMachineOptions& options) : options_(options) {
@@ -74,6 +93,7 @@ Status StateMachine::open_database() {
         }
         db_->set_revision();
     }
+    const Status late_tables = check_late_tables(*db_);  // a newer format is reported first
     tables_ = std::make_unique<Tables>(*db_);
     if (!db_->is_new() && db_->writing()) {
         if (db_->found_revision() < kFirstWithSums) tables_->tree.count_all();
@@ -93,6 +113,7 @@ Status StateMachine::open_database() {
         const uint64_t format = tables_->format().number;
         if (!db_->failed()) LFS_TRY(own_release().check_format(format));
     }
+    if (!late_tables.is_ok()) return late_tables.with_context(options_.path);
     pins_ = nullptr;
     if (loader_ && !db_->failed()) {
         LFS_TRY(loader_->open());

@@ -92,6 +92,26 @@ TEST_CASE("format: an entry of a later release is not passed over, nor is any be
     }
 }
 
+TEST_CASE("format: a database with other tables of format 3 is refused at the start") {
+    for (const auto& change :
+         {std::pair("DROP TABLE young_trash", "TABLE young_trash is missing"),
+          std::pair("DROP TABLE rule_class", "TABLE rule_class is missing"),
+          std::pair("ALTER TABLE due_walk DROP died", "TABLE due_walk is missing or different")}) {
+        const Folder folder;
+        StateMachineOptions options;
+        options.path = folder.path + "/db";
+        Machine fs(options);
+        fs.boot();
+        REQUIRE(fs.command(format_order(kNewestFormat)).errc == 0);
+        fs.reopen();
+        fs.sm.reset();
+        (*Db::open({options.path, ""}))->exec(change.first);
+        const auto opened = StateMachine::open(options);
+        REQUIRE(opened.code() == Errc::config);
+        CHECK(opened.status().text().find(change.second) != std::string::npos);
+    }
+}
+
 TEST_CASE("format: a release names the step that is missing") {
     const Release release{"3.0", 2, 3};
     CHECK(release.check_format(2).is_ok());
