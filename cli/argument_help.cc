@@ -109,6 +109,7 @@ constexpr Word kWords[] = {
     {"--manage", "Manage the export, and issue keys within it; implies --root"},
     {"--no-manage", "Root cannot change snapshots, quotas, policies or trash times"},
     {"--reuse", "Print the existing token if it has this name and these rights"},
+    {"--stored", "For a copy that no mount renews: `key retire` waits for `token reissue`"},
     {"--s3", "Enable access through S3, and print the credentials"},
     {"--max-ops=N", "Maximum metadata operations per second (default: unlimited)"},
     {"--metad", "Run only a metadata server, without a chunk server"},

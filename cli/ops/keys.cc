@@ -105,9 +105,10 @@ int create_token(Call& call) {
     const ApiAnswer answer =
         ask_about_token(call,
                         "POST /tokens name role export ro root as uids net expires max_ops uses "
-                        "volume mirror manage no_manage s3 gateway reuse");
+                        "volume mirror manage no_manage s3 gateway reuse stored");
     return call.tell(answer, [&](const Json& key) {
         std::string next(storage_advice(key));
+        if (call["stored"].flag()) next = "After each key rotation: lumeofs token reissue NAME";
         if (key["role"].text() == "mirror")
             next = "At the other site: lumeofs mirror create TOKEN" + volume;
         fmt::print(stderr,

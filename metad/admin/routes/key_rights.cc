@@ -62,7 +62,8 @@ Status check_key_options(const Json& given, Role role) {
     const char* of_files = narrows ? narrows : first_given(given, {"export", "manage"});
     const char* of_mounts =
         of_files ? of_files : first_given(given, {"root", "max_ops", "volume", "mirror"});
-    const char* of_clients = of_mounts ? of_mounts : first_given(given, {"gateway", "reuse"});
+    const char* of_clients =
+        of_mounts ? of_mounts : first_given(given, {"gateway", "reuse", "stored"});
     std::string why;
     if (role != Role::client && of_clients) {
         why = fmt::format("{} is for the role client only", of_clients);
@@ -188,12 +189,13 @@ void copy_rights(const wire::CredentialT& from, wire::CredentialT* to) {
 }
 
 bool needs_scoped_keys(const wire::CredentialT& key) {
-    return key.manages || key.gateway ||
+    return key.manages || key.gateway || key.stored_generation != 0 ||
            (key.exported && (key.exported->no_manage || key.exported->snapshot != 0));
 }
 
 bool have_same_rights(const wire::CredentialT& one, const wire::CredentialT& other) {
-    return encoded_rights(one) == encoded_rights(other);
+    return encoded_rights(one) == encoded_rights(other) &&
+           (one.stored_generation == 0) == (other.stored_generation == 0);
 }
 
 }  // namespace lumeofs::metad

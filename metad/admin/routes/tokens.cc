@@ -300,6 +300,8 @@ static void create_token_for(Office& at,
     if (status.is_ok() && request.manager != 0)
         status = limit_to_manager(*at.leader.state.credential(request.manager), &key);
     if (!status.is_ok()) return done(api_error(status));
+    if (key.issuer != 0 || key.manages || key.s3 || request.arguments["stored"].flag())
+        key.stored_generation = key.generation;
     if (needs_scoped_keys(key) && !at.leader.format().has(Feature::scoped_keys))
         return done(keys_need_format());
     if (const wire::CredentialT* other = find_key(at.leader, key.name, key.issuer)) {
@@ -320,7 +322,6 @@ static void create_token_for(Office& at,
             kMillisecond, at.leader.guarded([=, &at] { create_token_for(at, request, in, done); }));
         return;
     }
-    if (key.issuer != 0 || key.manages || key.s3) key.stored_generation = key.generation;
     const Json answer = new_token_json(at.leader, *keys, key, key.made_ns);
     at.leader.passes.save({key}, [=, &at](const Status& saved) {
         at.is_creating_key = false;

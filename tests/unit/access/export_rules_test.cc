@@ -173,7 +173,7 @@ TEST_CASE("scoped keys: format 2 has none, because an older leader would ignore 
     const InFormat2 old;
     Locked c;
     REQUIRE(c.order({"POST", "/snapshots", {{"path", "/"}, {"name", "s"}}}).is_ok());
-    for (const char* right : {"manage", "no_manage", "s3", "gateway"})
+    for (const char* right : {"manage", "no_manage", "s3", "gateway", "stored"})
         CHECK(c.order({"POST", "/tokens", {{"name", "k"}, {right, true}}}).status == 409);
     CHECK(c.order({"POST", "/tokens", {{"name", "k"}, {"export", "/.snap/s"}}}).status == 409);
 }

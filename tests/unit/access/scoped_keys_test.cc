@@ -262,6 +262,18 @@ TEST_CASE_FIXTURE(Managed, "scoped keys: retirement waits for the stored copies"
     CHECK(Intruder(c, fresh).enter() == Errc::ok);
 }
 
+TEST_CASE("scoped keys: a mount does not renew a key that is marked as stored") {
+    Locked c;
+    const auto mounted = c.mount(c.token({{"name", "static"}, {"stored", true}}));
+    CHECK(!c.order({"POST", "/tokens", {{"name", "static"}, {"reuse", true}}}).is_ok());
+    begin_rotation(c);
+    c.run_for(45 * kSecond);
+    const std::string refusal = c.order({"POST", "/keys/retire"}).error_text();
+    CHECK(refusal.find("(\"static\") (`lumeofs token reissue") != std::string::npos);
+    CHECK(c.order({"POST", "/tokens/static/reissue", {{"stored", 2}}}).is_ok());
+    CHECK(c.order({"POST", "/keys/retire"}).error_text() == "");
+}
+
 TEST_CASE_FIXTURE(Managed, "scoped keys: an issued key is forgotten a month after its revocation") {
     const auth::Token old = issued();
     REQUIRE(ask("DELETE", "/tokens/pod").is_ok());
