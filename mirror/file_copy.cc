@@ -83,7 +83,10 @@ Status FileCopy::copy_attributes(const Attr& from, InodeId to) {
     if (!S_ISLNK(from.mode)) rest.mode = from.mode;
     rest.atime = from.atime;
     rest.mtime = from.mtime;
-    LFS_TRY(line_.call<Attr>(target_, &Vfs::setattr, to, HandleId{}, owner));
+    // After an interruption, a needless chown would look like a change that a user has reverted.
+    LFS_ASSIGN(const Attr now, line_.call<Attr>(target_, &Vfs::getattr, to, HandleId{}));
+    if (now.uid != from.uid || now.gid != from.gid)
+        LFS_TRY(line_.call<Attr>(target_, &Vfs::setattr, to, HandleId{}, owner));
     LFS_ASSIGN(const auto wanted, xattr_names(source_, from.ino));
     LFS_ASSIGN(const auto there, xattr_names(target_, to));
     for (const std::string& name : there) {
@@ -96,7 +99,10 @@ Status FileCopy::copy_attributes(const Attr& from, InodeId to) {
     return line_.call<Attr>(target_, &Vfs::setattr, to, HandleId{}, rest).status();
 }
 
-Result<InodeId> FileCopy::make(const Attr& from, InodeId dir, const std::string& name) {
+Result<InodeId> FileCopy::make(const Attr& from,
+                               InodeId dir,
+                               const std::string& name,
+                               const std::function<Status()>& before_naming) {
     if (S_ISREG(from.mode)) {
         LFS_ASSIGN(
             const Opened made,
@@ -104,12 +110,14 @@ Result<InodeId> FileCopy::make(const Attr& from, InodeId dir, const std::string&
                 target_, &Vfs::create, dir, std::string(), 0600u, 1 | client::OpenMode::kNameless));
         Status status = copy_data(from, made);
         if (status.is_ok()) status = copy_attributes(from, made.attr.ino);
+        if (status.is_ok() && before_naming) status = before_naming();
         if (status.is_ok())
             status = line_.call<Attr>(target_, &Vfs::link, made.attr.ino, dir, name).status();
         line_.close(target_, made.handle);
         LFS_TRY(status);
         return made.attr.ino;
     }
+    if (before_naming) LFS_TRY(before_naming());
     Result<Attr> made = Errc::io;
     if (S_ISLNK(from.mode)) {
         LFS_ASSIGN(const std::string text,

@@ -13,7 +13,10 @@ public:
         : line_(line), source_(source), target_(target) {}
 
     // Errc::exist: the name is taken. A regular file gets its name when it is whole.
-    Result<InodeId> make(const client::Attr& from, InodeId dir, const std::string& name);
+    Result<InodeId> make(const client::Attr& from,
+                         InodeId dir,
+                         const std::string& name,
+                         const std::function<Status()>& before_naming = {});
     // `to` keeps its number and its names. Errc::conflict: it has changed since the common cut.
     // `check_unchanged` is for a target of format 1, which cannot replace a file atomically.
     Status overwrite(const client::Attr& from,

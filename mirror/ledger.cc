@@ -47,6 +47,15 @@ Status Ledger::open(InodeId dir, const std::string& name, bool to_write) {
 }
 
 void Ledger::take(char state, InodeId ino, InodeId copy, const Name& at) {
+    if (!ino) {
+        std::istringstream words(at.name);
+        uint64_t version = 0;
+        Name name;
+        words >> ino.value >> version >> name.dir.value;
+        std::getline(words.ignore(), name.name, '\0');
+        attempts_[{ino, name}] = version;
+        return;
+    }
     (state == 'b' ? begun_ : state == 'p' ? put_back_ : taken_.items).emplace(ino, at);
     if (copy) taken_.copies[ino] = copy, originals_[copy] = ino;
 }
@@ -60,6 +69,17 @@ Status Ledger::note(char state, const Item& item, InodeId copy) {
     LFS_TRY(
         line_.wait<uint64_t>([&](auto done) { site_.vfs().write({}, handle_, 0, bytes, done); }));
     return line_.call(site_, &Vfs::fsync, handle_, false);
+}
+
+Status Ledger::note_attempt(const Item& item, uint64_t version) {
+    const std::string text =
+        fmt::format("{} {} {} {}", item.ino.value, version, item.at.dir.value, item.at.name);
+    return note_begun(Item{item.kind, InodeId{}, false, Name{InodeId{}, text}});
+}
+
+uint64_t Ledger::attempted_at(const Item& item) const {
+    const auto found = attempts_.find({item.ino, item.at});
+    return found == attempts_.end() ? 0 : found->second;
 }
 
 InodeId Ledger::copy_of(InodeId ino) const {

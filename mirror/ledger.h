@@ -3,7 +3,12 @@
 // and repeated, and does not undo what people have done with the files since.
 //
 // A line is "STATE INODE COPY DIRECTORY NAME", and ends with a NUL, which no name has. The fsync
-// of a line makes all that it tells of durable. Blocking; single-thread: main.
+// of a line makes all that it tells of durable.
+//
+// A change and its line are two commits, so an *attempt* precedes each change. It has the version
+// of an inode that the change raises: if that is still current, the change was not made. The line
+// is "b 0 0 0 INODE VERSION DIRECTORY NAME", which release 0.2.0 ignores. Version 0 withdraws it.
+// Blocking; single-thread: main.
 #pragma once
 
 #include "mirror/conflicts.h"
@@ -21,7 +26,12 @@ public:
     Status note_begun(const Item& item) { return note('b', item, {}); }
     Status note_taken(const Item& item, InodeId copy) { return note('t', item, copy); }
     Status note_put_back(const Item& item) { return note('p', item, {}); }
+    Status note_attempt(const Item& item, uint64_t version);
+    Status withdraw_attempt(const Item& item) {
+        return attempted_at(item) != 0 ? note_attempt(item, 0) : Status();
+    }
 
+    uint64_t attempted_at(const Item& item) const;  // the version; 0: there is no attempt
     const Taken& taken() const { return taken_; }
     bool was_begun(const Item& item) const { return begun_.contains({item.ino, item.at}); }
     bool was_put_back(const Item& item) const { return put_back_.contains({item.ino, item.at}); }
@@ -39,6 +49,7 @@ private:
     Taken taken_;
     std::map<InodeId, InodeId> originals_;
     std::set<std::pair<InodeId, Name>> begun_, put_back_;
+    std::map<std::pair<InodeId, Name>, uint64_t> attempts_;
 };
 
 }  // namespace lumeofs::mirror

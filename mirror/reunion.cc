@@ -56,6 +56,11 @@ private:
     Result<InodeId> aside_directory(InodeId above, const std::string& name, bool makes);
     Status check_unchanged(InodeId ino);
     Status check_has(const Name& name, InodeId ino);
+    Result<Attr> changed_by(const Item& item) {
+        return attr(serving_, there(item.kind == Item::make ? item.at.dir : item.ino));
+    }
+    Status note_attempt(const Item& item);
+    Status judge_attempt(Item& item);
     Status move(const Item& item);
     Status change(const Item& item, InodeId* copy);
     Status put_back(const Name& name);
@@ -192,8 +197,27 @@ Result<std::vector<Item>> Meeting::weigh_lost(bool against_serving) {
     for (Item& item : items) {
         if (item.kind == Item::edit && !item.conflict.empty() && ledger_.was_begun(item))
             item.conflict += ", possibly by an interrupted run that left it incomplete";
+        LFS_TRY(judge_attempt(item));
     }
     return items;
+}
+
+Status Meeting::note_attempt(const Item& item) {
+    // A new directory is still empty when a run stops here, and all that is below it needs it.
+    if (item.kind == Item::make && item.is_directory) return {};
+    LFS_ASSIGN(const Attr now, changed_by(item));
+    return ledger_.note_attempt(item, now.version);
+}
+
+// The change is not in place. Either an interrupted run has not made it, or a user has reverted it.
+Status Meeting::judge_attempt(Item& item) {
+    const uint64_t version = ledger_.attempted_at(item);
+    if (version == 0 || !item.conflict.empty() || incomplete_.contains(item.ino)) return {};
+    const Result<Attr> now = changed_by(item);
+    if (now.code() == Errc::timedout) return now.status();
+    if (now && now->version == version) return ledger_.withdraw_attempt(item);
+    item.conflict = "a run was interrupted at this change, and a user may have reverted it since";
+    return {};
 }
 
 std::string Meeting::path_of(const Name& name) {
@@ -233,6 +257,7 @@ Status Meeting::move(const Item& item) {
         LFS_TRY(check_has(item.at, item.displaces));
         LFS_TRY(ledger_.note_begun(item));
     }
+    LFS_TRY(note_attempt(item));
     const uint32_t flags = item.displaces ? RENAME_EXCHANGE : RENAME_NOREPLACE;
     return line_.call(serving_,
                       &Vfs::rename,
@@ -246,6 +271,7 @@ Status Meeting::move(const Item& item) {
 Status Meeting::change(const Item& item, InodeId* copy) {
     if (item.kind == Item::move) return move(item);
     const InodeId dir = there(item.at.dir);
+    if (item.kind != Item::make) LFS_TRY(note_attempt(item));
     if (item.kind == Item::remove) LFS_TRY(check_has(item.at, item.ino));
     if (item.kind == Item::remove || item.kind == Item::edit) LFS_TRY(check_unchanged(item.ino));
     if (item.kind == Item::remove)
@@ -259,7 +285,7 @@ Status Meeting::change(const Item& item, InodeId* copy) {
     if (may_stay_half_done) LFS_TRY(ledger_.note_begun(item));
     if (item.kind == Item::edit)
         return copy_.overwrite(from, item.ino, [&] { return check_unchanged(item.ino); });
-    LFS_ASSIGN(*copy, copy_.make(from, dir, item.at.name));
+    LFS_ASSIGN(*copy, copy_.make(from, dir, item.at.name, [&] { return note_attempt(item); }));
     return {};
 }
 
@@ -291,6 +317,7 @@ Status Meeting::carry_out(Item& item) {
     if (status.is_ok()) return ledger_.note_taken(item, copy);
     item.conflict = words_of(status);
     if (status.code() == Errc::timedout) return status;
+    LFS_TRY(ledger_.withdraw_attempt(item));
     if (const Status back = status.code() == Errc::io ? put_back(item.at) : Status(); !back.is_ok())
         item.conflict += ", and the old file is only in the snapshot: " + words_of(back);
     return {};
