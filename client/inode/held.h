@@ -89,6 +89,11 @@ struct Held {
     // A commit under this lease has set the mtime and version, and nobody has read the file since.
     bool mtime_committed = false;
     bool announced = false;  // overwrites, under this lease
+    // The version at which the leader said MetaReply.unknown_writer; 0: it did not.
+    uint64_t unknown_writer_at = 0;
+    bool is_unknown_writer() const {
+        return unknown_writer_at != 0 && unknown_writer_at == attr.version;
+    }
     bool may_overwrite() const { return announced && mtime_committed; }
     bool ends_with_commit() const { return grower || announced; }
     SetAttrs requested;  // by this mount, while the answer is missing from `attr`

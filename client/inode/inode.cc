@@ -53,6 +53,7 @@ void Inode::adopt_grant(const wire::MetaReplyT& reply, bool shared) {
     held->learn_quota(reply);
     if (was_partial) held->size = std::max(held->size, held->attr.size);
     held->mtime_committed = false;
+    held->unknown_writer_at = reply.unknown_writer ? held->attr.version : 0;
     unsettled = (held->attr.flags & InodeFlags::kOverwriting) != 0;
     if (again) return;
     held->written_end = held->attr.size;

@@ -59,11 +59,15 @@ Nanos NameLog::next_time() {
     return last_time_;
 }
 
+void NameLog::note_version(InodeId ino, uint64_t version) {
+    positions_.try_emplace(ino, Pending{0, version});
+}
+
 void NameLog::append(Entry entry) {
     entry.bytes = bytes_of(entry.op.op);
     entry.appended_at = loop_.now();
     bytes_ += entry.bytes;
-    for (const auto& [ino, effect] : entry.touched) positions_[ino] = end() + 1;
+    for (const auto& [ino, effect] : entry.touched) positions_[ino].position = end() + 1;
     entries_.push_back(std::move(entry));
     send_if_due();
 }
@@ -79,7 +83,7 @@ bool NameLog::cancel_pending_mark(InodeId ino) {
 
 uint64_t NameLog::position_of(InodeId ino) const {
     const auto found = positions_.find(ino);
-    return found == positions_.end() ? 0 : found->second;
+    return found == positions_.end() ? 0 : found->second.position;
 }
 
 void NameLog::hurry(uint64_t position) {
@@ -141,6 +145,10 @@ void NameLog::send() {
     wire::BatchT batch;
     batch.wants_inodes = needs_inodes();
     batch.replay = replay_.active && !entries_.empty() && entries_.front().must_succeed();
+    if (batch.replay) {
+        for (const auto& [ino, effect] : entries_.front().touched)
+            batch.seen.emplace_back(ino.value, positions_.at(ino).seen_version);
+    }
     size_t bytes = 0;
     for (const Entry& entry : entries_) {
         if (batch.ops.size() == kMaxOpsPerBatch || bytes >= kBatchBytes) break;

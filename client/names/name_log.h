@@ -63,6 +63,9 @@ public:
     void wait_for_room(Task then);
     InodeId next_inode();
     Nanos next_time();
+    // The next entry touches this inode, which has this version before it. A replay tells the
+    // leader the version before the inode's first entry: later ones are only predicted (R2).
+    void note_version(InodeId ino, uint64_t version);
     void append(Entry entry);
     // Creates the file without InodeFlags::kDataPending. False: its creation has been sent.
     bool cancel_pending_mark(InodeId ino);
@@ -98,6 +101,11 @@ private:
         uint64_t end = 0;
     };
 
+    struct Pending {
+        uint64_t position = 0;  // of the last entry that touches the inode
+        uint64_t seen_version = 0;
+    };
+
     struct Replay {
         Task on_stale;
         bool active = false;  // until the log is empty
@@ -126,7 +134,7 @@ private:
     uint64_t answered_ = 0;  // position
     uint64_t sent_ = 0;      // likewise
     uint64_t hurried_ = 0;   // likewise
-    std::unordered_map<InodeId, uint64_t> positions_;
+    std::unordered_map<InodeId, Pending> positions_;
     std::multimap<uint64_t, StatusDone> waiting_;
     std::vector<Task> wait_for_room_;
     std::deque<Range> ranges_;

@@ -190,7 +190,11 @@ void Changes::answer(Change& change, LogPlan plan) {
     NameCache& cache = names_.cache();
     NameLog::Entry entry;
     wire::LoggedOpT& logged = entry.op;
-    for (const auto& [ino, effect] : plan.touched) meta_.observe_time(cache.attr(ino)->ctime_ns);
+    for (const auto& [ino, effect] : plan.touched) {
+        const std::optional<Attr> before = cache.attr(ino);
+        meta_.observe_time(before->ctime_ns);
+        names_.log().note_version(ino, before->version);
+    }
     logged.time_ns = names_.log().next_time();
     logged.caller = to_wire(change.caller);
     logged.ino = plan.victim.value;

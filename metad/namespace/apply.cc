@@ -76,6 +76,14 @@ void check_promises(const OpContext& ctx, const Reply& reply) {
     if (rows > kMaxRowsPerCommand) ctx.t.complain(fmt::format("a command changed {} rows", rows));
 }
 
+// A snapshot changes nothing that programs see of its directory, and a mirror opens no files.
+std::optional<SessionId> changer_of(Tables& t, const wire::MutationT& mutation) {
+    const wire::MutationOpUnion& op = mutation.op;
+    if (!t.format().has(Feature::last_changes) || op.AsMakeSnapshot() || op.AsRemoveSnapshot())
+        return std::nullopt;
+    return op.AsMirrorStep() ? SessionId{} : SessionId{mutation.session};
+}
+
 Reply carry_out(Tables& t, uint64_t index, const wire::ApplyMutationT& command) {
     const wire::MutationT& mutation = *command.mutation;
     OpContext ctx{t.db,
@@ -87,7 +95,9 @@ Reply carry_out(Tables& t, uint64_t index, const wire::ApplyMutationT& command) 
                   &command};
     ctx.changes_at_start = t.changes();
     t.loans.obstacle = {};
+    t.inodes.set_changer(changer_of(t, mutation));
     Reply reply = dispatch(ctx, mutation);
+    t.inodes.set_changer(std::nullopt);
     check_promises(ctx, reply);
     const std::set<InodeId> charged = follow_soft_limits(t);
     if (t.loans.obstacle && ctx.rows_used() == 0) {

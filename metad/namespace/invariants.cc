@@ -74,13 +74,13 @@ constexpr Rule kRules[] = {
      " (SELECT 1 FROM dentry d WHERE d.parent=i.ino)"},
     {"inline data of inode {} ({} bytes) belongs to no symlink and no inline file",
      "SELECT n.ino, length(n.data) FROM inline_data n LEFT JOIN inode i ON i.ino=n.ino"
-     " WHERE i.ino IS NULL OR NOT ((i.mode>>12)=10 OR ((i.mode>>12)=8 AND i.is_inline=1))"},
+     " WHERE i.ino IS NULL OR NOT ((i.mode>>12)=10 OR ((i.mode>>12)=8 AND (i.is_inline&1)=1))"},
     {"inline data of inode {} has {} bytes, more than its size or the limit",
      "SELECT n.ino, length(n.data) FROM inline_data n JOIN inode i ON i.ino=n.ino"
      " WHERE length(n.data)>i.size OR length(n.data)>4096"},
     {"inode {} is inline and has {} chunks, but nobody moves it out",
      "SELECT i.ino, i.chunks FROM inode i LEFT JOIN grower g ON g.ino=i.ino"
-     " WHERE i.is_inline=1 AND i.dead_ranges=0 AND i.chunks>0 AND coalesce(g.moving_out,0)=0"},
+     " WHERE (i.is_inline&1)=1 AND i.dead_ranges=0 AND i.chunks>0 AND coalesce(g.moving_out,0)=0"},
     {"xattr of {}, which is no inode and has no clean-up",
      "SELECT DISTINCT x.ino, 0 FROM xattr x WHERE x.ino NOT IN (SELECT ino FROM inode)"
      " AND x.ino NOT IN (SELECT ino FROM cleanup WHERE kind=2)"

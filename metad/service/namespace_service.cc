@@ -324,9 +324,9 @@ MutationPhase NamespaceService::validate(const RunningPtr& run) {
         return run->restart(RestartAfter::data_settled);
     }
     if (sessions_.gates().stops(run->mutation, run->gate)) return run->restart(RestartAfter::gate);
-    const Status conflict =
-        run->replays ? check_replay(leader_, run->session, *run->mutation.batch->ops.front())
-                     : check_replacement(leader_, run->session, run->mutation.op);
+    const Status conflict = run->replays
+                                ? check_replay(leader_, run->session, *run->mutation.batch)
+                                : check_replacement(leader_, run->session, run->mutation.op);
     if (!conflict.is_ok()) return run->refuse(conflict);
     if (!run->replays) keep_suspicion(leader_, run->targets);
     return Phase::propose;
@@ -443,6 +443,7 @@ MutationPhase NamespaceService::propose_batch(const RunningPtr& run) {
     sessions_.directories().check(run->session, command.mutation->batch.get());
     sessions_.loans().restrict(run->session, command.mutation->batch.get());
     command.mutation->op.Reset();
+    command.mutation->batch->seen.clear();
     if (run->replays) {
         command.mutation->batch->ops.front()->refused = 0;
         run->directories = sessions_.news().concerned(run->mutation);

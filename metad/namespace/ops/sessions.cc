@@ -10,6 +10,7 @@
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/ops/op.h"
 #include "metad/namespace/replies.h"
+#include "metad/namespace/tables/lost_writer_table.h"
 #include "metad/namespace/writer_name.h"
 
 namespace lumeofs::metad {
@@ -148,6 +149,7 @@ Reply end_session(OpContext& ctx, const wire::ApplyEndSessionT& op) {
         if (row->state == SessionState::fenced) return reply;
         fence(ctx, *row);
         ctx.t.sessions.set_fenced(id, ctx.index);
+        if (op.files_unknown) LostWriterTable(ctx.t.late).add(id);
         reply.fence = ctx.index;
         return reply;
     }

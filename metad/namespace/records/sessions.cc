@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/namespace/records/sessions.h"
 
-#include <algorithm>
-
 #include "common/base/words.h"
 #include "metad/namespace/records/row_access.h"
 
@@ -46,11 +44,6 @@ std::vector<DormantSession> DormantSession::load_all(const Records& records) {
             found.push_back({SessionId{row.node.value}, static_cast<Phase>(row.amount), row.since});
     }
     return found;
-}
-
-bool DormantSession::any(const Records& records) {
-    return std::ranges::any_of(rows_of(records, Kind::dormant),
-                               [](const DirectiveRow& row) { return row.word.empty(); });
 }
 
 RecordChange DormantSession::save() const {

@@ -36,7 +36,6 @@ struct DormantSession {
     bool is_asleep() const { return phase == Phase::asleep || phase == Phase::asleep_marked; }
     static std::optional<DormantSession> load(const Records& records, SessionId session);
     static std::vector<DormantSession> load_all(const Records& records);
-    static bool any(const Records& records);
     RecordChange save() const;  // Phase::awake erases the record
 };
 

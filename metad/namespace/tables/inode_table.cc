@@ -51,7 +51,9 @@ InodeRow InodeTable::read(const Statement::Cursor& cursor, int first) {
     row.btime_ns = cursor.i64(column++);
     row.version = cursor.u64(column++);
     row.truncate_generation = cursor.u64(column++);
-    row.is_inline = cursor.flag(column++);
+    const uint64_t packed = cursor.u64(column++);
+    row.is_inline = (packed & 1) != 0;
+    row.last_change = LastChange::unpacked(packed >> 1);
     row.parent = cursor.id<InodeId>(column++);
     (row.is_regular() ? row.data_version : row.last_cookie) = cursor.u64(column++);
     row.chunks = cursor.u64(column++);
@@ -80,7 +82,8 @@ std::optional<InodeRow> InodeTable::load(InodeId ino) {
 
 namespace {
 
-InodeRow as_stored(InodeRow row, uint64_t born) {
+InodeRow as_stored(InodeRow row, uint64_t born, LastChange last_change) {
+    row.last_change = last_change;
     row.acl.reset();
     if (row.reserved_end != 0) row.rdev = 0;
     row.born = born;
@@ -101,7 +104,7 @@ void write_inode(Statement& statement, const InodeRow& row) {
                   row.btime_ns,
                   row.version,
                   row.truncate_generation,
-                  row.is_inline,
+                  (row.last_change.packed() << 1) | (row.is_inline ? 1u : 0u),
                   row.parent,
                   row.is_regular() ? row.data_version : row.last_cookie,
                   row.chunks,
@@ -115,30 +118,36 @@ void write_inode(Statement& statement, const InodeRow& row) {
 }  // namespace
 
 // `after` is null if it goes.
-void InodeTable::before_change(InodeId ino, const InodeRow* after) {
-    const std::optional<InodeRow> before = load_any(ino);
-    if (!before) return;
-    history_.keep_inode(*before);
-    tree_.charge(&*before, after);
-    if (before->is_dir() && (!after || after->parent != before->parent)) ++shape_;
+void InodeTable::before_change(const InodeRow& before, const InodeRow* after) {
+    const InodeId ino = before.ino;
+    history_.keep_inode(before);
+    tree_.charge(&before, after);
+    if (before.is_dir() && (!after || after->parent != before.parent)) ++shape_;
     if (!after || (after->chunks == 0 && !after->is_dir())) return;
-    if (after->parent != before->parent) notes_.inodes.emplace_back(ino, before->parent);
+    if (after->parent != before.parent) notes_.inodes.emplace_back(ino, before.parent);
     if (after->is_dir()) return;
-    if (after->has(InodeFlags::kTrashed) != before->has(InodeFlags::kTrashed))
+    if (after->has(InodeFlags::kTrashed) != before.has(InodeFlags::kTrashed))
         notes_.inodes.emplace_back(ino, InodeId{});
-    if (after->size > before->size) notes_.resized.push_back({ino, before->size, after->size});
+    if (after->size > before.size) notes_.resized.push_back({ino, before.size, after->size});
 }
 
 void InodeTable::insert(const InodeRow& row) {
     tree_.charge(nullptr, &row);
-    const InodeRow stored = as_stored(row, history_.stamp());
+    const LastChange first = LastChange().followed_by(changer_.value_or(SessionId{}), row.version);
+    const InodeRow stored = as_stored(row, history_.stamp(), first);
     write_inode(insert_, stored);
     recent_.put({row.ino.value}, stored);
 }
 
 void InodeTable::update(const InodeRow& row) {
-    before_change(row.ino, &row);
-    const InodeRow stored = as_stored(row, history_.stamp());
+    LastChange last;
+    if (const std::optional<InodeRow> before = load_any(row.ino)) {
+        before_change(*before, &row);
+        if (row.version >= before->version) last = before->last_change;
+        if (row.version > before->version)
+            last = last.followed_by(changer_.value_or(last.session), row.version - before->version);
+    }
+    const InodeRow stored = as_stored(row, history_.stamp(), last);
     write_inode(update_, stored);
     if (InodeRow* recent = recent_.find({row.ino.value})) *recent = stored;
 }
@@ -155,7 +164,7 @@ void InodeTable::take(InodeId ino, uint64_t index) {
 }
 
 void InodeTable::remove(InodeId ino) {
-    before_change(ino, nullptr);
+    if (const std::optional<InodeRow> before = load_any(ino)) before_change(*before, nullptr);
     delete_.run(ino);
     recent_.forget({ino.value});
 }

@@ -11,6 +11,7 @@
 #include "common/base/file_time.h"
 #include "common/base/inode_flags.h"
 #include "metad/namespace/sqlite/db.h"
+#include "metad/namespace/tables/last_change.h"
 #include "metad/namespace/tables/recent_rows.h"
 #include "metad/namespace/tables/rows.h"
 
@@ -21,6 +22,7 @@ class History;
 class TreeTable;
 class XattrTable;
 
+// InodeRow is large on purpose: it has one field for each stored attribute.
 struct InodeRow {
     InodeId ino;
     uint32_t mode = 0;
@@ -51,6 +53,8 @@ struct InodeRow {
     // Regular files, from format 3: the end of the space that was reserved with kReservesTail.
     // It is stored negated in the column of rdev.
     uint64_t reserved_end = 0;
+    // The table sets it. It is stored in the column of is_inline, above the lowest bit.
+    LastChange last_change = {};
 
     bool has(uint32_t any_flag) const { return (flags & any_flag) != 0; }
     uint64_t charged_size() const { return size > reserved_end ? size : reserved_end; }
@@ -76,6 +80,9 @@ public:
     std::optional<InodeRow> load(InodeId ino);
     // Also one that only the trash has. Without its ACL.
     std::optional<InodeRow> load_any(InodeId ino);
+    // New versions count as this session's from now on. Without one, they are the leader's
+    // bookkeeping, and count for the session that changed the inode last.
+    void set_changer(std::optional<SessionId> session) { changer_ = session; }
     void insert(const InodeRow& row);
     void update(const InodeRow& row);
     void set_atime(InodeId ino, FileTime atime);
@@ -86,13 +93,14 @@ public:
     uint64_t shape() const { return shape_; }
 
 private:
-    void before_change(InodeId ino, const InodeRow* after);
+    void before_change(const InodeRow& before, const InodeRow* after);
 
     ChangeNotes& notes_;
     History& history_;
     TreeTable& tree_;
     XattrTable& xattrs_;
     uint64_t shape_ = 0;
+    std::optional<SessionId> changer_;
     Statement select_;
     Statement insert_;
     Statement update_;

@@ -21,8 +21,19 @@ namespace {
 constexpr Nanos kOwnChangeMargin = kSecond;
 constexpr size_t kMarkedPerCommand = 100;
 
-bool changed_since(const wire::AttrT& attr, const wire::LoggedOpT& logged) {
-    if (attr.ctime_ns - kOwnChangeMargin <= logged.time_ns) return false;
+bool has_foreign_change(const Leader& leader,
+                        SessionId session,
+                        const wire::AttrT& attr,
+                        const wire::BatchT& batch) {
+    const auto seen = std::ranges::find(batch.seen, attr.ino, &wire::InodeVersion::ino);
+    if (seen == batch.seen.end() || !leader.format().has(Feature::last_changes) ||
+        planted_bug("metad.replay_trusts_ctime"))
+        return attr.ctime_ns - kOwnChangeMargin > batch.ops.front()->time_ns;
+    const LastChange last = leader.state.last_change(InodeId{attr.ino});
+    return last.has_foreign_change(session, seen->version(), attr.version);
+}
+
+bool could_undo_change(const wire::AttrT& attr, const wire::LoggedOpT& logged) {
     if (!S_ISDIR(attr.mode) || logged.op.AsSetXattr() || logged.op.AsRemoveXattr()) return true;
     // The entries of a directory are compared by name, and its times protect nothing.
     using Bits = wire::SetAttrBits;
@@ -37,14 +48,31 @@ bool would_lose_data(const Leader& leader, const wire::AttrT& source, const wire
 
 }  // namespace
 
-// No leader knows the files of a session that went silent together with the previous leader. While
-// it is missing or dormant, all earlier empty files are suspect.
+bool has_unknown_files(const Leader& leader, SessionId session) {
+    if (!session || !leader.format().has(Feature::last_changes)) return false;
+    const LiveSession* live = leader.sessions.find(session);
+    if (live && live->known && live->attached && live->lapse == Lapse::none) return false;
+    if (const auto dormant = record::DormantSession::load(leader.records(), session))
+        return dormant->phase != record::DormantSession::Phase::asleep_marked;
+    if (live && !live->known) return true;
+    return leader.state.is_lost_writer(session) && !planted_bug("metad.lost_writer_forgotten");
+}
+
+bool is_unknown_writer(const Leader& leader, SessionId session, const wire::AttrT& file) {
+    return S_ISREG(file.mode) && file.size == 0 && leader.format().has(Feature::last_changes) &&
+           leader.state.last_change(InodeId{file.ino}).session != session;
+}
+
+// No leader knows the files of a session that went silent together with the previous leader, so
+// the empty files that it changed last are suspect. An older client may have written any other
+// earlier empty file too: those are suspect while the session is missing or dormant.
 bool may_be_incomplete(const Leader& leader, const wire::AttrT& file) {
     if ((file.flags & InodeFlags::kMayLackData) != 0) return true;
-    const Nanos elected = leader.loop.wall_now() - (leader.loop.now() - leader.since);
-    if (!S_ISREG(file.mode) || file.size > 0 || file.ctime_ns > elected ||
-        planted_bug("metad.unknown_writer_trusted"))
+    if (!S_ISREG(file.mode) || file.size > 0 || planted_bug("metad.unknown_writer_trusted"))
         return false;
+    if (has_unknown_files(leader, leader.state.last_change(InodeId{file.ino}).session)) return true;
+    const Nanos elected = leader.loop.wall_now() - (leader.loop.now() - leader.since);
+    if (file.ctime_ns > elected) return false;
     if (leader.leases.expects_strangers() && leader.format().has(Feature::incomplete_files))
         return true;
     using record::DormantSession;
@@ -54,8 +82,6 @@ bool may_be_incomplete(const Leader& leader, const wire::AttrT& file) {
 }
 
 void keep_suspicion(Leader& leader, const std::vector<InodeId>& inodes) {
-    if (!leader.leases.expects_strangers() && !record::DormantSession::any(leader.records()))
-        return;
     std::vector<InodeId> suspect;
     for (const InodeId ino : inodes) {
         const auto attr = leader.state.inode(ino);
@@ -66,7 +92,8 @@ void keep_suspicion(Leader& leader, const std::vector<InodeId>& inodes) {
     mark_incomplete(leader, suspect);
 }
 
-Status check_replay(Leader& leader, SessionId session, const wire::LoggedOpT& logged) {
+Status check_replay(Leader& leader, SessionId session, const wire::BatchT& batch) {
+    const wire::LoggedOpT& logged = *batch.ops.front();
     const wire::MutationOpUnion& op = logged.op;
     const auto* commit = op.AsCommitWrite();
     if (!wire::fits_batch(op) || op.AsAllocate() || (commit && !commit->written.empty()))
@@ -87,7 +114,8 @@ Status check_replay(Leader& leader, SessionId session, const wire::LoggedOpT& lo
     }
     for (const InodeId ino : leader.state.lease_targets(op)) {
         const auto attr = leader.state.inode(ino);
-        if (attr && changed_since(*attr, logged))
+        if (attr && could_undo_change(*attr, logged) &&
+            has_foreign_change(leader, session, *attr, batch))
             return Status(Errc::conflict, "another client has changed the file");
     }
     return {};

@@ -5,6 +5,8 @@
 //       changed since the operation was acknowledged.
 //   R3  A file that may lack acknowledged data never replaces a file that has data.
 //
+// From format 3 on, both rest on each inode's LastChange. Timestamps decide only for older formats
+// and clients. docs/design/METADATA.md has the argument.
 // single-thread: the metad loop.
 #pragma once
 
@@ -14,15 +16,21 @@
 
 namespace lumeofs::metad {
 
-// R2. Requires: other leases are recalled.
-Status check_replay(Leader& leader, SessionId session, const wire::LoggedOpT& logged);
+// R2, for the batch's first operation. Requires: other leases are recalled.
+Status check_replay(Leader& leader, SessionId session, const wire::BatchT& batch);
+
+// The session is missing or has ended, and no leader has marked the files that it was writing.
+bool has_unknown_files(const Leader& leader, SessionId session);
+
+// The file is empty, and the next leader could not tell that this session may be writing it.
+bool is_unknown_writer(const Leader& leader, SessionId session, const wire::AttrT& file);
 
 bool may_be_incomplete(const Leader& leader, const wire::AttrT& file);
 
 // R3. Requires: other leases are recalled, so a responsive writer has committed everything.
 Status check_replacement(Leader& leader, SessionId session, const wire::MutationOpUnion& op);
 
-// Flags those of `inodes` that are only suspect. A change of their ctime would end the suspicion.
+// Flags those of `inodes` that are only suspect. A change of them would end the suspicion.
 void keep_suspicion(Leader& leader, const std::vector<InodeId>& inodes);
 
 // Flags the empty files among `inodes`, whose writer does not respond.

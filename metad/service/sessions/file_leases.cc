@@ -43,6 +43,8 @@ void describe_lease(Leader& leader, LiveSession& session, InodeId ino, wire::Met
     reply->lease = static_cast<wire::LeaseMode>(mode);
     if (mode != Lease::none) leader.leases.span(session.id, ino).put(reply);
     reply->sole_opener = leader.leases.only_opener(session.id, ino);
+    reply->unknown_writer =
+        mode == Lease::write && reply->attr && is_unknown_writer(leader, session.id, *reply->attr);
     reply->grant_number = ++session.grants;
 }
 

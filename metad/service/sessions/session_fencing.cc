@@ -68,6 +68,7 @@ void SessionFencing::end(SessionId id, const std::string& reason) {
     command.session = id.value;
     command.reason = reason;
     command.fence_only = true;
+    command.files_unknown = has_unknown_files(leader_, id);
     wire::CommandOpUnion op;
     op.Set(std::move(command));
     propose(id, std::move(op), [this, id](bool ok) {

@@ -212,8 +212,7 @@ TEST_CASE("records: types that share a kind do not see each other") {
     CHECK(BackupSchedule::load_all(records).size() == 1);
     CHECK(FilePage::load_all(records).size() == 1);
     CHECK(DormantSession::load_all(records).size() == 1);
-    CHECK(DormantSession::any(records));
-    CHECK(!DormantSession::any(stored({LostChanges{kSession, 12}.save()})));
+    CHECK(DormantSession::load_all(stored({LostChanges{kSession, 12}.save()})).empty());
     const std::vector<WriterNote> notes = WriterNote::load_all(records);
     REQUIRE(notes.size() == 2);
     CHECK((notes[0].lost_inodes == 12U && !notes[0].verdict));
