@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "csi/node/node_command.h"
 
+#include <poll.h>
 #include <registration.pb.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -9,6 +10,7 @@
 #include <csignal>
 #include <cstdio>
 #include <filesystem>
+#include <thread>
 
 #include "common/admin/shared_mount.h"
 #include "common/auth/key_file.h"
@@ -22,6 +24,7 @@ namespace lumeofs::csi {
 namespace {
 
 constexpr size_t kNodeIdMax = 256;
+constexpr int kIdleScanMs = 1'000;
 constexpr Nanos kNodeStopPatience = 5 * kSecond;
 
 // The kubelet calls this on each new socket in its plugins_registry.
@@ -68,7 +71,11 @@ Status run_node_plugin(const CommandLine& given,
         given.value_or("--kubelet-dir", "/var/lib/kubelet") + "/plugins_registry/";
     LFS_TRY(server.start(
         {given.value_or("--endpoint", registry + registration.driver_name + ".sock")}));
+    std::jthread idle_watch([&node](const std::stop_token& stop) {
+        for (; !stop.stop_requested(); poll(nullptr, 0, kIdleScanMs)) node.unmount_idle_volumes();
+    });
     guards.supervise();
+    idle_watch.request_stop();
     server.stop(kNodeStopPatience);
     guards.hand_over();
     _exit(kExitOk);  // threads may still wait for a mount

@@ -16,6 +16,7 @@ namespace {
 
 constexpr Nanos kMountAnswerPatience = 5 * kSecond;
 constexpr Nanos kSessionClosePatience = 2 * kSecond;
+constexpr Nanos kIdleUnmountPatience = 10 * kSecond;
 
 void add_volume_usage(v1::NodeGetVolumeStatsResponse* reply,
                       v1::VolumeUsage::Unit unit,
@@ -109,6 +110,7 @@ Status NodeService::ensure_mounted(const std::string& id,
                                    const std::string& key,
                                    const Call& call) {
     if (const auto known = StagedVolume::find(state_dir_, id)) {
+        LFS_ASSIGN(const auto in_use, known->use());
         LFS_TRY(check_not_mounting(*known));
         const MountRequest staged = known->request();
         LFS_ASSIGN(const bool is_obsolete,
@@ -147,7 +149,7 @@ Status NodeService::revive(StagedVolume& volume, const Call& call) {
     LFS_TRY(check_not_mounting(volume));
     LFS_TRY(volume.renew());  // it fails if another call was faster
     LFS_LOG(
-        warn, "the mount of volume {} has died, and is mounted again for new pods", volume.id());
+        warn, "the mount of volume {} has ended, and is mounted again for new pods", volume.id());
     LFS_TRY(unmount_lumeofs(volume.request().path, true));
     return mount(volume, call);
 }
@@ -160,6 +162,50 @@ Status NodeService::write_back(const StagedVolume& volume, const Call& call) {
         if (synced.code() != Errc::timeout && synced.code() != Errc::timedout) return synced;
         if (is_refused(volume, call)) return {Errc::io, "the cluster refuses the mount's key"};
         if (call.time_left() < kMountAnswerPatience) return {Errc::timeout, synced.text()};
+    }
+}
+
+Status NodeService::unmount(const StagedVolume& volume,
+                            const std::string& path,
+                            const Call& call,
+                            Status* written) {
+    const std::string id = volume.id();
+    LFS_TRY(check_not_mounting(volume));
+    if (const auto top = mounted_on(path); top && is_dead(volume, call)) {
+        LFS_LOG(warn, "the mount of volume {} had died; unsynced changes may be lost", id);
+    } else if (top) {
+        if (const std::string user = bind_mount_of(*top); !user.empty())
+            return Status(Errc::conflict, "volume " + id + " is still published at " + user);
+        *written = write_back(volume, call);
+        if (written->code() == Errc::timeout) return *written;
+    }
+    LFS_TRY(unmount_lumeofs(path, true));
+    // The next node would wait for the leases of a session that is still open.
+    for (const Call wait = part_of(call, kSessionClosePatience);
+         volume.has_guard() && wait.time_left() > 0;)
+        poll(nullptr, 0, 5);
+    return {};
+}
+
+void NodeService::unmount_idle_volumes() {
+    for (const StagedVolume& volume : StagedVolume::list(state_dir_)) {
+        const StagedVolume::Lock lock = volume.lock_if_idle();
+        if (!lock) continue;
+        volume.note_use();  // it postpones the next attempt
+        const std::string id = volume.id(), path = volume.request().path;
+        const auto top = mounted_on(path);
+        if (!top || !bind_mount_of(*top).empty() || !check_no_other_volume(id, path).is_ok())
+            continue;
+        Status written;
+        const Status unmounted =
+            unmount(volume, path, Call::lasting(kIdleUnmountPatience), &written);
+        if (!unmounted.is_ok()) {
+            LFS_LOG(warn, "the idle volume {} stays mounted: {}", id, unmounted.text());
+        } else if (!written.is_ok()) {
+            LFS_LOG(error, "the idle volume {} has lost unsynced changes: {}", id, written.text());
+        } else {
+            LFS_LOG(info, "the idle volume {} is unmounted", id);
+        }
     }
 }
 
@@ -177,21 +223,9 @@ Result<v1::NodeUnstageVolumeResponse> NodeService::unstage(
     if (!volume) LFS_TRY(unmount_lumeofs(path, false));
     if (!volume || (!staged_at.empty() && staged_at != path))
         return v1::NodeUnstageVolumeResponse();
-    LFS_TRY(check_not_mounting(*volume));
+    LFS_ASSIGN(const auto in_use, volume->use());
     Status written;
-    if (const auto top = mounted_on(path); top && is_dead(*volume, call)) {
-        LFS_LOG(warn, "the mount of volume {} had died; unsynced changes may be lost", id);
-    } else if (top) {
-        if (const std::string user = bind_mount_of(*top); !user.empty())
-            return Status(Errc::conflict, "volume " + id + " is still published at " + user);
-        written = write_back(*volume, call);
-        if (written.code() == Errc::timeout) return written;
-    }
-    LFS_TRY(unmount_lumeofs(path, true));
-    // The next node would wait for the leases of a session that is still open.
-    for (const Call wait = part_of(call, kSessionClosePatience);
-         volume->has_guard() && wait.time_left() > 0;)
-        poll(nullptr, 0, 5);
+    LFS_TRY(unmount(*volume, path, call, &written));
     volume->remove();
     if (written.is_ok()) return v1::NodeUnstageVolumeResponse();
     return Status(Errc::io, written.text())
@@ -223,6 +257,7 @@ Result<v1::NodePublishVolumeResponse> NodeService::publish(
     const Status not_staged(Errc::conflict, "volume " + id + " is not staged at " + path);
     if (!volume || volume->request().path != path) return not_staged;
     LFS_TRY(check_no_other_volume(id, target));
+    LFS_ASSIGN(const auto in_use, volume->use());
     LFS_TRY(revive(*volume, call));
     const auto staged = mounted_on(path);
     if (!staged || staged->type != kMountType) return not_staged;
@@ -250,6 +285,7 @@ Result<v1::NodeUnpublishVolumeResponse> NodeService::unpublish(
     const auto volume = StagedVolume::find(state_dir_, request.volume_id());
     if (volume && volume->request().path == target)
         return Status(Errc::inval, "target_path is the volume's staging path");
+    if (volume) volume->note_use();
     LFS_TRY(unmount_lumeofs(target, false));
     if (rmdir(target.c_str()) != 0 && errno != ENOENT) return system_failure("remove " + target);
     return v1::NodeUnpublishVolumeResponse();

@@ -16,6 +16,9 @@ public:
         : node_id_(std::move(node_id)), state_dir_(std::move(state_dir)), guards_(guards) {}
 
     void add_to(Server& server);
+    // A kubelet that restarts after a volume's last pod has gone never unstages it. The record
+    // stays, so that a kubelet that still knows the volume can publish it.
+    void unmount_idle_volumes();
 
 private:
     Result<v1::NodeStageVolumeResponse> stage(const v1::NodeStageVolumeRequest& request,
@@ -37,6 +40,11 @@ private:
                           const std::string& key,
                           const Call& call);
     Status mount(const StagedVolume& volume, const Call& call);
+    // `written` gets the loss of unsynced changes, which does not prevent the unmount.
+    Status unmount(const StagedVolume& volume,
+                   const std::string& path,
+                   const Call& call,
+                   Status* written);
     Status revive(StagedVolume& volume, const Call& call);
     Status write_back(const StagedVolume& volume, const Call& call);
     bool is_dead(const StagedVolume& volume, const Call& call);

@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -15,6 +16,7 @@
 #include "common/admin/json.h"
 #include "common/admin/shared_mount.h"
 #include "common/env/daemon.h"
+#include "common/env/file_age.h"
 #include "csi/node/host_mounts.h"
 
 namespace lumeofs::csi {
@@ -22,6 +24,19 @@ namespace {
 
 constexpr const char* kMountFile = "mount.json";
 constexpr const char* kVolumeKeyFile = "key";
+constexpr Nanos kMountIdleAfter = 10 * kMinute;  // the kubelet repeats a call within about two
+
+Result<StagedVolume::Lock> lock_mount_file(const std::string& directory, int operation) {
+    const std::string path = directory + "/" + kMountFile;
+    const int file = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+    if (file < 0) return system_failure("open " + path);
+    StagedVolume::Lock lock(new int(file), [](const int* held) {
+        close(*held);
+        delete held;
+    });
+    if (flock(file, operation) != 0) return system_failure("lock " + path);
+    return lock;
+}
 
 Status create_private_file(const std::string& path, const std::string& text) {
     const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -118,6 +133,28 @@ Status StagedVolume::failure() const {
         without_option_values(report.substr(report.find(' ') + 1), request().options);
     if (code == Errc::noent || code == Errc::notdir) return {Errc::not_found, text};
     return {code == Errc::timedout ? Errc::unavailable : code, text};
+}
+
+// A record that is incomplete or gone has no mount to protect.
+Result<StagedVolume::Lock> StagedVolume::use() const {
+    Result<Lock> lock = lock_mount_file(directory_, LOCK_SH);
+    if (lock.code() == Errc::noent) return Lock();
+    note_use();
+    return lock;
+}
+
+void StagedVolume::note_use() const {
+    utimensat(AT_FDCWD, (directory_ + "/" + kMountFile).c_str(), nullptr, 0);
+}
+
+bool StagedVolume::is_idle() const {
+    return file_age(directory_ + "/" + kMountFile) > kMountIdleAfter;
+}
+
+StagedVolume::Lock StagedVolume::lock_if_idle() const {
+    if (!is_idle()) return nullptr;
+    const Result<Lock> lock = lock_mount_file(directory_, LOCK_EX | LOCK_NB);
+    return lock && is_idle() ? *lock : nullptr;
 }
 
 Status StagedVolume::renew() {

@@ -4,9 +4,11 @@
 // Each mount has a directory VOLUME+RANDOM, so a new one never meets the guards of an earlier one.
 // It holds the guards' files (common/admin/shared_mount.h), the key, and mount.json with `source`,
 // `path` and `options`. No guard starts before these are complete. Other releases read them too.
+// The modification time of mount.json is the mount's last use, and its flock protects a use.
 // Thread-safe: all state is in the files.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -33,6 +35,14 @@ public:
     bool has_guard() const;  // in any container
     bool has_served() const;
     Status failure() const;  // of a first guard that has exited
+
+    using Lock = std::shared_ptr<void>;  // unlocks with its last copy
+    // Keeps all plugins from unmounting the volume as idle, and waits for one that is doing so.
+    Result<Lock> use() const;
+    void note_use() const;
+    bool is_idle() const;
+    Lock lock_if_idle() const;  // excludes use(); null if the volume is in use
+
     // Moves the record to a new directory, without the guards' files.
     Status renew();
     void remove() const;

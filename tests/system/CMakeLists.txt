@@ -56,7 +56,7 @@ if(TARGET lumeofs-csi)
     lumeo_cluster_test(csi 40 tests/system/csi/run)
     lumeo_cluster_test(csi_long 900 LONG system tests/system/csi/run --long)
     lumeo_cluster_test(csi_node 35 tests/system/csi/node --count 2
-        calls bad_input groups replacement failed_successors crashes)
+        calls bad_input groups idle_mounts replacement failed_successors crashes)
     lumeo_cluster_test(csi_node_long 240 LONG system tests/system/csi/node)
     lumeo_test(kubernetes system LONG system SECONDS 900 COMMAND tests/system/kubernetes/with-programs
         tests/support/isolated 3600 tests/system/kubernetes/run)
