@@ -116,9 +116,16 @@ class Machine:
               PATIENCE_SECONDS)
         self.is_up, self.mount_pids = True, self.mount.pids()
 
+    def reap_client(self):
+        """This process inherits it, and the next mount would take its zombie for running."""
+        with suppress(ChildProcessError):
+            os.waitpid(self.mount_pids[0], os.WNOHANG)
+        return not os.path.exists(f"/proc/{self.mount_pids[0]}")
+
     def remove_remains(self):
         for part in self.processes:
             part.end()
+        until(self.reap_client)
         sh(f"""umount --internal-only --no-canonicalize --lazy {self.mount_point}
                ip link delete {self.metad.name}; ip netns delete {self.name}""")
         for disk in self.disks:
