@@ -199,7 +199,7 @@ TEST_CASE_FIXTURE(Outage, "a recovery copy belongs to the file's owner if its wr
     other.caller.uid = 2000;
     const InodeId file = *other.file(kRootInode, "shared");
     away.caller.has_exact_ids = false;
-    const HandleId handle = away.open(file, 1)->handle;
+    const HandleId handle = away.open(file, 1 | OpenMode::kTruncate)->handle;
     away.cut_off();
     REQUIRE(away.write(handle, 0, data_of_size(100'000)).is_ok());
     overwrite("shared", 5);

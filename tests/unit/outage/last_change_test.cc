@@ -24,7 +24,15 @@ TEST_CASE("last change: a stored value tells own changes from foreign ones") {
     CHECK(last.followed_by(SessionId{uint64_t{1} << 33}, 1).packed() == 0);
 }
 
-TEST_CASE_FIXTURE(Outage, "last change: a replay finds a conflict after the clock was set back") {
+// The simulated clock starts just after kEarliestClock, below which time does not go back.
+struct DayLater : Outage {
+    DayLater() {
+        cluster.servers().metad(0).skew.wall_offset += kDay;
+        cluster.run_for(2 * kBeat);
+    }
+};
+
+TEST_CASE_FIXTURE(DayLater, "last change: a replay finds a conflict after the clock went back") {
     const InodeId file = *away.file(dir, "f", 10);
     REQUIRE(away.file(dir, "tmp", 30).is_ok());
     REQUIRE(away.sync_all().is_ok());
@@ -42,7 +50,7 @@ TEST_CASE_FIXTURE(Outage, "last change: a replay finds a conflict after the cloc
     CHECK(stat("lost+found-1000/UNAPPLIED-CHANGES").is_ok());
 }
 
-TEST_CASE_FIXTURE(Outage, "last change: replayed entries do not hide a chmod of their directory") {
+TEST_CASE_FIXTURE(DayLater, "last change: replayed entries do not hide their directory's chmod") {
     const InodeId sub = away.mkdir(dir, "sub")->ino;
     REQUIRE(away.sync_all().is_ok());
     away.cut_off();
