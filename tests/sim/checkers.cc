@@ -8,6 +8,7 @@
 #include "chunkd/replication/driver.h"
 #include "chunkd/replication/roles/chunk_replica.h"
 #include "chunkd/store/chunk_store.h"
+#include "common/wire/mirror.h"
 #include "metad/consensus/driver.h"
 #include "metad/namespace/state_machine.h"
 #include "metad/service/leader/leader.h"

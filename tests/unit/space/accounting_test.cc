@@ -337,7 +337,7 @@ TEST_CASE_FIXTURE(MissingClient, "a missing client keeps its open files, not its
     CHECK(leader().state.open_files().empty());
 }
 
-TEST_CASE_FIXTURE(MissingClient, "a missing client's last opens are kept or fail with ESTALE") {
+TEST_CASE_FIXTURE(MissingClient, "a missing client's last opens are kept or fail with EIO") {
     const HandleId requested = holder->open(unused, 0)->handle;
     const HandleId unreported = holder->open(cached, 0)->handle;
     holder->cut_off();
@@ -347,7 +347,7 @@ TEST_CASE_FIXTURE(MissingClient, "a missing client's last opens are kept or fail
     unlink_all();
     holder->join_again();
     CHECK(*holder->read(requested, 0, 100'000) == data);
-    CHECK(holder->read(unreported, 0, 100'000).code() == Errc::stale);
+    CHECK(holder->read(unreported, 0, 100'000).code() == Errc::io);
 }
 
 TEST_CASE_FIXTURE(MissingClient, "a missing client's last write outlasts its file and leader") {
