@@ -4,6 +4,7 @@
 The archive has only one metad's data, so no chunkd or client can recreate or complete a directive.
 Two kinds stop all service; each has a further data directory.
 """
+import json
 import lzma
 import os
 import re
@@ -11,7 +12,6 @@ import signal
 import sqlite3
 import subprocess
 import sys
-import time
 from contextlib import closing, contextmanager
 from pathlib import Path
 
@@ -22,7 +22,6 @@ from stored_cluster import CLUSTER, MOUNT, RELEASES, cli, format_of, query, read
 
 DATA_DIR = CLUSTER / "metad1"
 STATES = CLUSTER / "states"
-SETTLED_SECONDS = 10  # longer than an election and the leases of earlier clients
 WRITE_AND_STOP_CLIENT = """
 import fcntl, os, signal, sys
 file = os.open(sys.argv[1] + "/" + sys.argv[1], os.O_WRONLY | os.O_CREAT)
@@ -70,6 +69,18 @@ def session_that_is_not_awaited():
     return {"listed": awaited, "evicted": fields(f"client evict {session}", "state")}
 
 
+def epochs_after_adoption():
+    found = fields("chunks", "epoch")
+    assert all(int(one["epoch"]) >> 48 for one in found), f"no new generation in {found}"
+    return found
+
+
+def host_at_another_address():
+    found = fields("node show datanode-4", "address", "placement_host")
+    assert not found["address"].startswith(found["placement_host"]), found
+    return found
+
+
 # Format 3 stores these in directives of older kinds, or beside them.
 DETAILS_OF_FORMAT_3 = {
     "dormancy_verdict": lambda: problems("severity").get("WRITER_DORMANT"),
@@ -77,10 +88,12 @@ DETAILS_OF_FORMAT_3 = {
     "held_orphan": lambda: fields("quota list /held", "used_bytes", "used_inodes"),
 }
 # By data directory and kind. An observation may change the state after it has read it.
+# Its first true result is recorded, so it must fail until the directive has had its effect.
 EFFECTS = {
     "serving": {
         **DETAILS_OF_FORMAT_3,
         "exports": lambda: fields("export list", "network", "path", "access", "squash"),
+        "host": host_at_another_address,
         "cluster_stop": lambda: query("api GET /cluster/stop")["since_at"],
         "tree_job": lambda: fields("job list", "kind", "state", "path", "done", "started_at"),
         "maintenance": lambda: fields("node show datanode-3", "state", "until_at"),
@@ -106,7 +119,7 @@ EFFECTS = {
         "followed": speed_that_a_volume_follows,
     },
     "outdated": {"outdated": lambda: problems("severity").get("METADATA_OLD")},
-    "restored": {"adoption": lambda: fields("chunks", "epoch")},
+    "restored": {"adoption": epochs_after_adoption},
 }
 
 
@@ -194,8 +207,11 @@ def stalled_client(name, *directory):
     """A mount that has stopped with a lock and unwritten data. Yields its process and session.
     In `directory`, it also has an unlinked open file, an incomplete one and borrowed inodes."""
     os.mkdir(name)
+    # Another mount with the same key would tell the leader when this client has exited.
+    cli(f"token create --name {name} --root >{CLUSTER}/{name}.key")
+    os.chmod(CLUSTER / f"{name}.key", 0o600)
     guard = subprocess.Popen(["lumeofs-fuse", "127.0.0.1:19001", name, "-f", "-o",
-                              f"norestart,key_file={CLUSTER}/mount.key"])
+                              f"norestart,key_file={CLUSTER}/{name}.key"])
     until(lambda: os.path.ismount(name))
     client = int(sh(f"pgrep -P {guard.pid}"))
     writer = subprocess.Popen([sys.executable, "-c", WRITE_AND_STOP_CLIENT, name, str(client),
@@ -206,6 +222,12 @@ def stalled_client(name, *directory):
     writer.kill()
 
 
+def is_verdict_logged():
+    """No command tells a stored verdict from one that the leader has only in memory."""
+    return any(b"writing" in path.read_bytes()
+               for path in (DATA_DIR / "raft").rglob("*") if path.is_file())
+
+
 def interrupt_clients(*directory):
     with stalled_client("evicted") as (client, session):
         cli(f"client evict {session}")
@@ -213,10 +235,12 @@ def interrupt_clients(*directory):
         until(lambda: "FILES_RECOVERED" in problems())
     until(lambda: sh("umount evicted") == "")
     cli("mute FILES_RECOVERED --for 1d")
+    assert not is_verdict_logged()
     with stalled_client("dormant", *directory) as (client, session):
         (CLUSTER / "dormant-session").write_text(session)
         until(lambda: f"session {session} does not respond" in (CLUSTER / "metad1.log").read_text())
-        time.sleep(SETTLED_SECONDS)  # the leader stores its verdict only while it is connected
+        if directory:  # format 3, whose leader stores a verdict only on a connected client
+            until(is_verdict_logged)
         os.kill(client, signal.SIGKILL)
     sh("umount --internal-only --no-canonicalize --lazy $PWD/dormant")
 
@@ -234,7 +258,18 @@ def order_volumes():
     cli(f"backup schedule --to {CLUSTER}/backups --daily 03:30 --keep 9d")
 
 
+def move_chunkd_to_another_address():
+    cli("dev stop chunkd4")
+    config = CLUSTER / "chunkd4.json"
+    config.write_text(json.dumps(json.loads(config.read_text()) | {"address": "127.0.0.4"}))
+    chunkd = subprocess.Popen(["lumeofs-chunkd", "-config", config], stderr=subprocess.DEVNULL)
+    until(host_at_another_address)
+    chunkd.terminate()
+    chunkd.wait()
+
+
 def order_features_of_format_3():
+    move_chunkd_to_another_address()
     sh(f"mkdir -p {MOUNT}/held {MOUNT}/template/inner")
     cli("quota set /held --bytes 1G --inodes 10000")
     for job in "clone -r /template /copy", "chown -R 7:8 /copy", "rm -r /copy":
@@ -247,7 +282,8 @@ def store_states(release):
     cli("dev stop metad1")
     sh(f"cp -a {DATA_DIR} old")
     cli("dev start metad1")
-    until(lambda: query("status")["chunkds"]["online"] >= 3)
+    # A new leader counts a chunkd as online before it has heard of its space.
+    until(lambda: all(query(f"node show datanode-{n}")["total_bytes"] for n in (1, 2, 3)))
     cli("node maintenance datanode-3 --hours 5")
     cli("synceronly on")
     sh(f"umount {MOUNT}")
@@ -283,8 +319,7 @@ def record_effects(release):
     kinds, found = unpack_complete(release), {}
     for state, effects in EFFECTS.items():
         with running(state):
-            time.sleep(SETTLED_SECONDS)
-            found.update({kind: effects[kind]() for kind in effects if kind in kinds})
+            found.update({kind: until(effects[kind]) for kind in effects if kind in kinds})
     unobserved = [kind for kind in kinds if not found.get(kind)]
     assert not unobserved, f"EFFECTS shows nothing for {unobserved}"
     stored_cluster.write_record(release, "directives.json", found)
