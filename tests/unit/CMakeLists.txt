@@ -3,8 +3,9 @@
 add_library(lumeo_test_main OBJECT test_main.cc)
 lumeo_doctest(lumeo_test_main)
 
+# LONG_CASE: a pattern of test cases that only the long tier runs.
 function(lumeo_unit name dir)
-    cmake_parse_arguments(UNIT "MESSAGES" "" "LINKS" ${ARGN})
+    cmake_parse_arguments(UNIT "MESSAGES" "LONG_CASE" "LINKS" ${ARGN})
     file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/*_test.cc
         ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/ops/*_test.cc)
     set_property(GLOBAL APPEND PROPERTY lumeo_unit_sources ${sources})
@@ -24,7 +25,10 @@ function(lumeo_unit name dir)
         target_compile_definitions(unit_${name} PRIVATE
             LUMEO_TESTDATA="${CMAKE_CURRENT_SOURCE_DIR}/${dir}/testdata")
     endif()
-    lumeo_test(unit_${name} unit COMMAND $<TARGET_FILE:unit_${name}>)
+    if(UNIT_LONG_CASE)
+        set(exclusion "--test-case-exclude=${UNIT_LONG_CASE}")
+    endif()
+    lumeo_test(unit_${name} unit COMMAND $<TARGET_FILE:unit_${name}> ${exclusion})
     lumeo_test(unit_${name}_long unit LONG unit COMMAND env LUMEO_LONG=1 $<TARGET_FILE:unit_${name}>)
 endfunction()
 
@@ -80,7 +84,8 @@ lumeo_planted(namespace ns.rollback_keeps_sums CASE "cold pages: random commands
 lumeo_planted(namespace ns.void_read_is_used CASE "cold pages: random commands*")
 lumeo_planted(namespace ns.single_mark CASE "truncate: a member that skips epochs*")
 lumeo_unit(placement metad/placement LINKS lumeo_placement)
-lumeo_unit(metad_service metad/service MESSAGES LINKS lumeo_metad_admin)
+lumeo_unit(metad_service metad/service MESSAGES LINKS lumeo_metad_admin
+    LONG_CASE "a new leader of 300?000 chunks*")
 lumeo_planted(metad_service metad.any_filling_counts CASE "a joiner that was given up becomes*")
 lumeo_planted(metad_service metad.cut_off_keeps_chunks CASE "who is cut off from one after the other*")
 lumeo_planted(metad_service metad.grants_begin_anew CASE "grants and recalls of a new leader*")
@@ -116,7 +121,7 @@ lumeo_unit(s3 s3 LINKS lumeo_s3)
 add_library(lumeo_client_fixture STATIC client/fixture.cc)
 lumeo_doctest(lumeo_client_fixture MESSAGES)
 target_link_libraries(lumeo_client_fixture PUBLIC lumeo_simcluster)
-lumeo_unit(client client MESSAGES LINKS lumeo_client_fixture)
+lumeo_unit(client client MESSAGES LINKS lumeo_client_fixture LONG_CASE "messages grow with the metads*")
 target_sources(unit_client PRIVATE client/append_kernel.cc)
 lumeo_test(unit_client_models unit LONG unit
     COMMAND env LUMEO_TEST_FACTOR=4 $<TARGET_FILE:unit_client> "-tc=random operations*")
@@ -201,7 +206,9 @@ if(LUMEO_PLANTED_BUGS)
     endforeach()
 endif()
 
-set_tests_properties(unit_client unit_store unit_erasure PROPERTIES COST 60)  # they start first
+foreach(name client store erasure)  # they start first
+    set_tests_properties(unit_${name} unit_${name}_long PROPERTIES COST 60)
+endforeach()
 
 # These start threads, so ThreadSanitizer has something to check.
 set(threaded unit_env unit_rpc unit_namespace)
