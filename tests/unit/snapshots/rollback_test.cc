@@ -199,6 +199,8 @@ TEST_CASE_FIXTURE(SnapshotCluster, "rollback: an inode may need many commands") 
         REQUIRE(ask("DELETE", "", {{"path", "/top"}, {"name", name}}).is_ok());
     REQUIRE(cluster.run_until([&] { return state().old_rows() == 0; }));
     CHECK(differences(then, b.survey("/top")) == "");
+    // Chunks are freed in the background.
+    REQUIRE(cluster.run_until([&] { return state().totals().chunks <= 300; }));
     CHECK(state().totals().chunks == 300);
 }
 
