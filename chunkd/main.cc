@@ -2,7 +2,6 @@
 // lumeofs-chunkd: a chunk server. Wiring only; server.cc is the contents page.
 #include <memory>
 
-#include "chunkd/config.h"
 #include "chunkd/server.h"
 #include "common/auth/certificate.h"
 #include "common/auth/key_file.h"

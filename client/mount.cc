@@ -76,18 +76,8 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
                     [this] { pages.on_read_leases_gone(); }},
                    [this](const auto& entries) { on_log_lost(entries); }),
       directories_(loop_, meta_, known_names_, options_),
-      flusher_(loop_,
-               meta_,
-               known_names_,
-               chunks_,
-               inodes_,
-               options_.dirty_limit,
-               {[this](const InodePtr& inode) { leases_.acquire(inode); },
-                [this](const InodePtr& inode, bool back) { leases_.on_released(inode, back); },
-                [this](const InodePtr& inode) { leases_.advance(inode); },
-                [this](Inode& inode, Errc why) { salvage.on_failure(inode, why); },
-                [this](const InodePtr& inode) { pages.give_up(inode); },
-                [this](const InodePtr& inode) { pages.abandon(inode); }}),
+      flusher_(
+          loop_, meta_, known_names_, chunks_, inodes_, options_.dirty_limit, flusher_events()),
       quotas_(loop_, meta_, known_names_.log(), inodes_, flusher_),
       leases_(loop_,
               meta_,
@@ -132,6 +122,15 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
              options_.clone_min),
       holes(loop_, meta_, chunks_, inodes_, flusher_, attributes) {
     known_names_.log().on_replay([this] { forget_names(); });
+}
+
+FlusherEvents Mount::flusher_events() {
+    return {[this](const InodePtr& inode) { leases_.acquire(inode); },
+            [this](const InodePtr& inode, bool back) { leases_.on_released(inode, back); },
+            [this](const InodePtr& inode) { leases_.advance(inode); },
+            [this](Inode& inode, Errc why) { salvage.on_failure(inode, why); },
+            [this](const InodePtr& inode) { pages.give_up(inode); },
+            [this](const InodePtr& inode) { pages.abandon(inode); }};
 }
 
 MetaEvents Mount::meta_events() {

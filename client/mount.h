@@ -63,6 +63,7 @@ private:
     void forget_names();
     void remember_paths();
     ChunkEvents chunk_events();
+    FlusherEvents flusher_events();
     struct Stopping {
         Nanos patience = 0;
         Nanos until = 0;

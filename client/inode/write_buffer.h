@@ -49,7 +49,7 @@ public:
     // last_write()).
     std::optional<Piece> take_full();
     std::optional<Piece> take_any(uint64_t target);
-    // Both require waiting bytes, and no piece in flight. `base` must cover the span if it has gaps.
+    // Both require waiting bytes and no piece in flight. `base` must cover the span if it has gaps.
     std::pair<uint64_t, uint64_t> waiting_span() const;  // [from, to)
     Piece take_joined(const Piece& base);
     // The piece that starts there was answered (well or badly: its bytes are no longer ours).

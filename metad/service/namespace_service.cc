@@ -324,10 +324,9 @@ MutationPhase NamespaceService::validate(const RunningPtr& run) {
         return run->restart(RestartAfter::data_settled);
     }
     if (sessions_.gates().stops(run->mutation, run->gate)) return run->restart(RestartAfter::gate);
-    const Status conflict = run->replays
-                                ? check_replay(leader_, run->session, *run->mutation.batch)
-                                : check_replacement(leader_, run->session, run->mutation.op);
-    if (!conflict.is_ok()) return run->refuse(conflict);
+    const Status safe = run->replays ? check_replay(leader_, run->session, *run->mutation.batch)
+                                     : check_replacement(leader_, run->session, run->mutation.op);
+    if (!safe.is_ok()) return run->refuse(safe);
     if (!run->replays) keep_suspicion(leader_, run->targets);
     return Phase::propose;
 }

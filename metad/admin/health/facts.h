@@ -48,6 +48,7 @@ struct ChunkCount {
     OfNode of(NodeId node) const { return nodes.contains(node) ? nodes.at(node) : OfNode(); }
 };
 
+// ChunkdFacts is large on purpose: it is a read-only record of what the leader knows of a chunkd.
 struct ChunkdFacts {
     NodeId id;
     std::string address, zone, host;

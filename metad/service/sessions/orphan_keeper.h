@@ -8,7 +8,7 @@
 // A session that does not respond gets no hold on a file that it had only cached
 // (open_file_register.h). Such a file is freed once the session is dormant.
 //
-// A dormant session *forfeits* its opens and holds when its process has exited (client_processes.h).
+// A dormant session *forfeits* its opens and holds if its process has exited (client_processes.h).
 // A gateway or tool also does after a connection reset: its transfers fail, and can be repeated.
 // single-thread: the metad loop.
 #pragma once
