@@ -26,7 +26,7 @@ struct Series {
         if (const auto* allocate = op.AsAllocate()) offered[allocate->ino] = allocate->spare;
     }
     Opened begin_file() {
-        const Opened file = *writer.create_in(dir, std::to_string(files.size()));
+        Opened file = *writer.create_in(dir, std::to_string(files.size()));
         files.push_back(file.attr.ino);
         REQUIRE(writer.write(file.handle, 0, pattern(files.size(), kSize)).is_ok());
         return file;
