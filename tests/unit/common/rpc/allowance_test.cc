@@ -38,6 +38,13 @@ struct Keeper : Pair {
         REQUIRE(connect_as(key).is_ok());
         return ask(kAnswered, {}).status.code();
     }
+    // A frame that was counted on its way in still counts on arrival, so the last one can be
+    // refused until the next count. Clients repeat such a request.
+    void send_large() {
+        peer->call(kKept, {}, large, 0, [this](const RpcReply& reply) {
+            if (reply.status.code() == Errc::busy) send_large();
+        });
+    }
 
     Count came, gone;
     std::vector<Responder> kept;
@@ -48,7 +55,7 @@ struct Keeper : Pair {
 TEST_CASE_FIXTURE(Keeper, "requests count against their key, also when their connection is gone") {
     for (int n = 1; n <= static_cast<int>(Allowance::kBytesMax / large.size()); ++n) {
         REQUIRE(connect_as(17).is_ok());
-        client.on([&] { peer->call(kKept, {}, large, 0, [](const RpcReply&) {}); });
+        client.on([&] { send_large(); });
         REQUIRE(came.reaches(n));
     }
     CHECK(answer_for(17) == Errc::busy);
