@@ -71,7 +71,7 @@ endif()
 # The code for unwinding would take a tenth of the compiler's time. Three libraries need it, and get it:
 # CLI11, spdlog, doctest.
 add_compile_options(-fno-exceptions)
-add_compile_definitions(_FILE_OFFSET_BITS=64 LUMEO_VERSION="${PROJECT_VERSION}")
+add_compile_definitions(_FILE_OFFSET_BITS=64)
 if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT LUMEO_SANITIZE AND NOT LUMEO_PROFILE)
     # Distributions may already ask for a higher level, in their flags or in the compiler.
     include(CheckCXXSourceCompiles)

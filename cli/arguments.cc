@@ -8,6 +8,7 @@
 #include <sstream>
 #include "cli/help_topics.h"
 #include "common/base/text.h"
+#include "common/base/version.h"
 #include "common/base/words.h"
 #include "common/config/addresses.h"
 #include "common/env/daemon.h"
@@ -85,7 +86,7 @@ Arguments parse_arguments(const std::vector<std::string>& args) {
     Arguments out;
     CLI::App app("Administer a LumeoFS cluster, work with its files, or run a local test cluster",
                  "lumeofs");
-    app.set_version_flag("--version", std::string("lumeofs ") + LUMEO_VERSION);
+    app.set_version_flag("--version", std::string("lumeofs ") + project_version());
     app.require_subcommand(1);
     add_commands(app, &out);
     app.footer("Run `lumeofs COMMAND --help` for options and examples.");

@@ -2,6 +2,7 @@
 lumeo_room(base common/base LINKS PkgConfig::XXHASH spdlog::spdlog)
 target_compile_options(lumeo_base PRIVATE -fexceptions)  # spdlog catches its own errors
 set_source_files_properties(base/own_release.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(base/version.cc PROPERTIES COMPILE_DEFINITIONS LUMEO_VERSION="${PROJECT_VERSION}")
 lumeo_room(coding common/coding LINKS lumeo_base ${ERASURECODE_LIBRARY})
 target_include_directories(lumeo_coding SYSTEM PRIVATE ${ERASURECODE_INCLUDE})
 lumeo_room(env common/env LINKS lumeo_base ${MOUNT_LIBRARY} Threads::Threads)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // lumeofs-csi: the Kubernetes driver. Chooses the command.
 #include "common/base/log.h"
+#include "common/base/version.h"
 #include "csi/controller/controller_command.h"
 #include "csi/node/node_command.h"
 
@@ -8,7 +9,7 @@ using namespace lumeofs;
 
 int main(int argc, char** argv) {
     CommandSyntax syntax{
-        "lumeofs-csi", "The Kubernetes (CSI) driver of LumeoFS", {}, LUMEO_VERSION};
+        "lumeofs-csi", "The Kubernetes (CSI) driver of LumeoFS", {}, project_version()};
     syntax.commands = csi::node_commands();
     syntax.commands.insert(syntax.commands.begin(), csi::controller_command());
     const CommandLine given = read_command_line(syntax, argc, argv);

@@ -24,6 +24,7 @@
 
 #include "client/mount.h"
 #include "common/auth/key_file.h"
+#include "common/base/version.h"
 #include "common/env/await.h"
 #include "common/env/daemon.h"
 #include "common/env/idle_memory.h"
@@ -466,7 +467,7 @@ int main(int argc, char** argv) {
         return 0;
     }
     if (options->version) {
-        std::puts("lumeofs-fuse " LUMEO_VERSION);
+        std::printf("lumeofs-fuse %s\n", lumeofs::project_version());
         return 0;
     }
     if (char* full = realpath(options->mount_point.c_str(), nullptr)) {  // before chdir("/")

@@ -14,6 +14,7 @@
 #include "common/auth/key_file.h"
 #include "common/base/log.h"
 #include "common/base/network.h"
+#include "common/base/version.h"
 #include "common/base/words.h"
 #include "common/config/command_line.h"
 #include "common/env/daemon.h"
@@ -32,7 +33,7 @@ CommandSyntax syntax() {
              {"SOCKETS", "Number of listening sockets, from descriptor 3"},
              {"[CERTIFICATE]", "PEM file"},
              {"[KEY]", "PEM file"}},
-            LUMEO_VERSION};
+            project_version()};
 }
 
 bool is_on_loopback(int socket) {

@@ -8,6 +8,7 @@
 
 #include "common/base/log.h"
 #include "common/base/quantities.h"
+#include "common/base/version.h"
 #include "common/base/volume_words.h"
 #include "common/config/command_line.h"
 #include "common/env/await.h"
@@ -37,7 +38,7 @@ CommandSyntax syntax() {
              {"--do=COMMAND"},
              {"--metads=LIST"},
              {"--every=TIME"}},
-            LUMEO_VERSION};
+            project_version()};
 }
 
 volatile sig_atomic_t is_to_end = 0;

@@ -7,6 +7,7 @@
 #include "common/auth/certificate.h"
 #include "common/base/quantities.h"
 #include "common/base/text.h"
+#include "common/base/version.h"
 #include "common/base/words.h"
 #include "common/config/addresses.h"
 #include "common/env/daemon.h"
@@ -117,7 +118,7 @@ CommandSyntax command_syntax() {
              {"--upload-expiry=TIME", "Abort multipart uploads idle for this long (default: 7d)"},
              {"--metrics-from=NETWORK", "May read /metrics; may be repeated (default: loopback)"},
              {"--log-requests", "Log every request, not only server errors"}},
-            LUMEO_VERSION};
+            project_version()};
 }
 
 Result<Options> read_options(const CommandLine& given) {

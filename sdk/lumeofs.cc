@@ -2,13 +2,14 @@
 // The functions of lumeofs.h. Each names its work (work.h), and how its result comes (process.h).
 #include "sdk/lumeofs.h"
 
+#include "common/base/version.h"
 #include "sdk/process.h"
 #include "sdk/work.h"
 
 namespace sdk = lumeofs::sdk;
 namespace work = lumeofs::sdk::work;
 
-const char* lumeofs_version() { return LUMEO_VERSION; }
+const char* lumeofs_version() { return lumeofs::project_version(); }
 const char* lumeofs_last_error() { return sdk::last_error(); }
 int64_t lumeofs_set_log(void (*log)(void* arg, const char* line), void* arg) {
     return sdk::set_log(log, arg);

@@ -7,6 +7,7 @@
 #include "chunkd/server.h"
 #include "common/admin/admin_client.h"
 #include "common/auth/key_file.h"
+#include "common/base/version.h"
 #include "common/base/words.h"
 #include "common/config/command_line.h"
 #include "common/env/daemon.h"
@@ -102,7 +103,7 @@ int main(int argc, char** argv) {
          "Verify every block of this host's chunk servers",
          {{"-config=FILE", "Verify this server; may be repeated (default: all in /etc/lumeofs)"},
           {"--checksum", "Verify checksums, which is always done"}},
-         LUMEO_VERSION},
+         project_version()},
         argc,
         argv);
     if (given.exit_status >= 0) return given.exit_status;

@@ -3,13 +3,16 @@
 // that a linker leaves it out where another one is given.
 // thread-safe.
 #include "common/base/release.h"
+#include "common/base/version.h"
 
 namespace lumeofs {
 
 const Release& own_release() {
     // Builds of one version can differ in their formats, and VERSIONS_MIXED compares names.
     static const Release release{
-        LUMEO_VERSION "+f" + std::to_string(kNewestFormat), kOldestFormat, kNewestFormat};
+        std::string(project_version()) + "+f" + std::to_string(kNewestFormat),
+        kOldestFormat,
+        kNewestFormat};
     return release;
 }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "common/base/text.h"
+#include "common/base/version.h"
 #include "csi/rpc/requests.h"
 
 namespace lumeofs::csi {
@@ -24,7 +25,7 @@ Status add_identity(Server& server, const std::string& driver_name) {
 
     v1::GetPluginInfoResponse info;
     info.set_name(driver_name);
-    info.set_vendor_version(LUMEO_VERSION);
+    info.set_vendor_version(project_version());
     add("GetPluginInfo", info);
 
     v1::GetPluginCapabilitiesResponse offered;

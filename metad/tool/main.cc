@@ -7,6 +7,7 @@
 #include "common/auth/key_file.h"
 #include "common/base/cluster_id.h"
 #include "common/base/quantities.h"
+#include "common/base/version.h"
 #include "common/base/words.h"
 #include "common/config/addresses.h"
 #include "common/config/command_line.h"
@@ -337,7 +338,7 @@ CommandSyntax syntax() {
     CommandSyntax all{"lumeofs-metad-tool",
                       "Inspect or restore metadata without a running metad",
                       {},
-                      LUMEO_VERSION,
+                      project_version(),
                       kFooter};
     for (const Command& command : commands()) all.commands.push_back(command.syntax);
     return all;
