@@ -11,6 +11,7 @@
 #include "common/base/log.h"
 #include "common/base/words.h"
 #include "common/rpc/conversation.h"
+#include "common/rpc/keepalive.h"
 
 namespace lumeofs {
 namespace {
@@ -187,6 +188,7 @@ void NngConnection::opened() {
 
 void NngConnection::watch_socket() {
     if (!hub_->loop_reads || !socket_.open(stream_.get())) return;
+    enable_keepalive(socket_.fd());  // NNG can enable it, but cannot set its times
     const bool watched = hub_->loop.watch(socket_.fd(), [weak = weak_from_this()] {
         if (auto self = std::static_pointer_cast<NngConnection>(weak.lock())) self->readable();
     });

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "common/base/words.h"
+#include "common/rpc/keepalive.h"
 
 namespace lumeofs {
 namespace {
@@ -26,7 +27,7 @@ int start_connect(const std::string& host, const std::string& port) {
     if (fd >= 0) {
         const int on = 1, stall_ms = NngConnection::kSendStall / kMillisecond;
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-        setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+        enable_keepalive(fd);
         setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &stall_ms, sizeof stall_ms);
         std::ignore = ::connect(fd, found->ai_addr, found->ai_addrlen);
     }

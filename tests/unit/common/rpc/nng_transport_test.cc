@@ -5,6 +5,7 @@
 #include <arpa/inet.h>
 #include <doctest/doctest.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -12,6 +13,7 @@
 #include <algorithm>
 #include <cstring>
 #include <future>
+#include <set>
 #include <vector>
 
 #include "common/base/prng.h"
@@ -82,6 +84,37 @@ TEST_CASE("strangers are turned away with a line in the log, at once") {
     pair.end();
     CHECK(lines.has("does not speak LumeoFS: its first bytes are 'GET / HT'"));
     CHECK(lines.lines.size() <= 4);
+}
+
+TEST_CASE("both ends give up an idle connection to a dead host within two minutes") {
+    Pair pair(Kind::nng);
+    Count peers;
+    pair.serve(echo(&peers));
+    check_alive(pair);
+    std::set<bool> ends;
+    for (int fd = 0; fd < 1024; ++fd) {
+        const auto has_port = [&](auto get_name) {
+            sockaddr_in address{};
+            socklen_t size = sizeof address;
+            return get_name(fd, reinterpret_cast<sockaddr*>(&address), &size) == 0 &&
+                   pair.listening.ends_with(":" + std::to_string(ntohs(address.sin_port)));
+        };
+        const auto get = [fd](int level, int option) {
+            int value = 0;
+            socklen_t size = sizeof value;
+            REQUIRE(getsockopt(fd, level, option, &value, &size) == 0);
+            return value;
+        };
+        const bool is_dialler = has_port(getpeername);
+        if (!is_dialler && (!has_port(getsockname) || get(SOL_SOCKET, SO_ACCEPTCONN) != 0))
+            continue;
+        ends.insert(is_dialler);
+        CHECK(get(SOL_SOCKET, SO_KEEPALIVE) == 1);
+        const int probing = get(IPPROTO_TCP, TCP_KEEPINTVL) * get(IPPROTO_TCP, TCP_KEEPCNT);
+        CHECK(get(IPPROTO_TCP, TCP_KEEPIDLE) + probing == 120);
+    }
+    CHECK(ends.size() == 2);
+    pair.end();
 }
 
 TEST_CASE("garbage after a good hello ends the connection") {
