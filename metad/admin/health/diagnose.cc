@@ -324,7 +324,10 @@ void look_at_conversions(const Facts& facts, Problems& found) {
     for (const auto& [what, chunks] : facts.to_convert) {
         const std::string title =
             format("{} to be erasure-coded, waiting for {}", count_text(chunks, "chunk"), what);
-        if (what == Planner::kTurn) found.push_back({"CONVERTING", "", title, {}, "", chunks});
+        if (what == Planner::kTurn) {
+            found.push_back({"CONVERTING", "", title, {}, "", chunks});
+            found.back().is_routine = true;
+        }
         if (what == Planner::kNodes)
             found.push_back({"CONVERSION_BLOCKED", "", title, {}, "", chunks});
     }

@@ -24,6 +24,7 @@ struct Problem {
     Nanos age = 0;         // at least
     Nanos told_after = 0;  // it is no problem before it is so old
     Nanos muted_until = 0;
+    bool is_routine = false;  // it comes and goes all day, so it is an event only if it lasts
 };
 
 // The gravest first.

@@ -186,7 +186,8 @@ void HealthMonitor::follow(std::vector<Problem>& problems) {
                     leader_.records(), node, name.first, leader_.loop.wall_now()))
                 one.muted_until = mute->until;
         }
-        if (one.age < one.told_after || std::exchange(known.told, true)) continue;
+        const Nanos quiet_for = std::max(one.told_after, one.is_routine ? kMinute : 0);
+        if (one.age < quiet_for || std::exchange(known.told, true)) continue;
         constexpr LogLevel kLevels[] = {LogLevel::info, LogLevel::warn, LogLevel::error};
         context_.report_event(
             kLevels[static_cast<size_t>(one.kind->severity)], name.first, one.about, one.title);

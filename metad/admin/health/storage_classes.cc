@@ -23,6 +23,7 @@ void diagnose_classes(const Facts& facts, std::vector<Problem>& found) {
         const std::string title =
             count_text(task.left, "chunk") + " to move to the class of their policy";
         found.push_back({"CLASS_MOVING", "", title, {}, "", task.left, {}, task});
+        found.back().is_routine = true;
     }
     for (const auto& [name, chunks] : facts.off_class) {
         ClassSpace sum;

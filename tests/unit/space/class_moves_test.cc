@@ -152,6 +152,24 @@ TEST_CASE("classes: moves keep to the repair budget") {
     CHECK(c.leader_memory().class_moves.moved == 0);
 }
 
+TEST_CASE("classes: moves show in the status at once, and are events only if they last") {
+    Tiers c(3, 3);
+    const auto shows_moves = [&c](const char* path) {
+        return c.admin({"GET", path}).json.compact().find("CLASS_MOVING") != std::string::npos;
+    };
+    c.set_policy("replica:3@hdd");
+    for (int i = 0; i < 10; ++i) c.add_file(1 << 20);
+    REQUIRE(c.admin({"PUT", "/cluster/config/recovery_rate_mbps", {{"value", "1"}}}).is_ok());
+    c.set_policy("replica:3@ssd");
+    CHECK(c.soon([&] { return shows_moves("/cluster/status"); }, 5 * kSecond));
+    c.await("sss");
+    CHECK(!shows_moves("/events"));
+    for (int i = 0; i < 70; ++i) c.add_file(1 << 20);
+    c.set_policy("replica:3@hdd");
+    c.run_for(70 * kSecond);
+    CHECK(shows_moves("/events"));
+}
+
 TEST_CASE("classes: idle data goes to the cold stage, and returns when it is written") {
     Tiers c(4, 4);
     c.leader_memory().settings.coded_min_bytes = 1 << 20;
