@@ -28,7 +28,7 @@ inline constexpr FormatRow kFormats[] = {
     {wire::CommandOp::ApplyRelink,
      wire::MutationOp::MirrorStep,
      wire::DirectiveKind::snapshot_schedule},
-    {wire::CommandOp::MAX, wire::MutationOp::MAX, wire::DirectiveKind::MAX},
+    {wire::CommandOp::ApplyDue, wire::MutationOp::ChangeEntry, wire::DirectiveKind::host},
 };
 static_assert(std::size(kFormats) == kNewestFormat + 1 &&
                   kFormats[kNewestFormat].last_command == wire::CommandOp::MAX &&

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """This tree passes packaging/check-release, and a copy with a release step missing does not."""
+import json
 import lzma
 import re
 import shutil
@@ -72,9 +73,19 @@ def test_the_record_of_another_release_is_refused(tree):
     assert "release 99.0.0 was written by 0.2.0+f2" in complaints(tree)
 
 
+def keep_formats_up_to_2(tree, added_row=""):
+    edit(tree / FORMAT_TABLE, rf"({ROW_2}).*?\}};", rf"\1\n{added_row}\n}};")
+    for record in list((tree / RECORDS).glob("*/release.json")):
+        if json.loads(record.read_text())["format"] > 2:
+            shutil.rmtree(record.parent)
+    edit(tree / "CMakeLists.txt", r"lumeofs VERSION \S+", "lumeofs VERSION 0.2.0")
+    (tree / "CHANGELOG.md").write_text("## 0.2.0\n")
+    edit(tree / "packaging/deb/changelog", r"\(.*?\)", "(0.2.0)")
+
+
 def test_only_the_log_needs_a_format_after_the_released_one(tree):
     """Returns the format table and the schema to release 0.2.0, whose format was the newest."""
-    edit(tree / FORMAT_TABLE, rf"({ROW_2}).*?\}};", r"\1\n};")
+    keep_formats_up_to_2(tree)
     released = lzma.decompress((tree / RECORDS / "0.2.0/numbers.xz").read_bytes()).decode()
     for table, is_in_log in (("SavedMount", False), ("Make", True), ("Caller", True)):
         (tree / NUMBERS).write_text(released + f"lumeofs.wire.{table} 200 later: Bool = 0\n")
@@ -86,7 +97,7 @@ def test_a_suffix_marks_packages_that_are_no_release():
 
 
 def test_a_released_version_is_not_packaged_with_an_open_format(tree):
-    edit(tree / FORMAT_TABLE, rf"({ROW_2}).*?\}};", rf"\1\n{OPEN_ROW}\n}};")
+    keep_formats_up_to_2(tree, OPEN_ROW)
     assert "newest format in metad/namespace/format.h is open" in complaints(tree, "0.2.0")
     assert "0.3 lacks release.json" in complaints(tree, "0.3")
     assert complaints(tree, "0.2.0+dev") == ""
