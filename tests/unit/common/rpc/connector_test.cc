@@ -268,8 +268,12 @@ TEST_CASE("sleeps after silence, without an event, and wakes for the next use") 
 TEST_CASE("a link on which an answer is awaited is not silent") {
     over_both([](Pair& pair) {
         std::vector<Responder> held;
+        Count arrived;
         RpcServerEvents events;
-        events.on_request = [&](RpcPeer&, const RpcRequest& r) { held.push_back(r.responder); };
+        events.on_request = [&](RpcPeer&, const RpcRequest& r) {
+            held.push_back(r.responder);
+            arrived.add();
+        };
         pair.serve(std::move(events));
         Watch watch;
         std::unique_ptr<Connector> connector;
@@ -282,6 +286,9 @@ TEST_CASE("a link on which an answer is awaited is not silent") {
                 CHECK(reply.status.is_ok());
                 answered.add();
             });
+        });
+        REQUIRE(arrived.reaches(1));
+        pair.client.on([&] {
             timer = new Timer(pair.client.loop);
             timer->start(100 * kMillisecond, [&] { silent.add(); });
         });
