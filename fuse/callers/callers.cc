@@ -80,7 +80,7 @@ bool has_descriptor(pid_t pid, dev_t device, uint64_t ino) {
 
 // A signal waits for the program to come back from its call, and will end it then; or it has ended,
 // and closes its files. By then it has no memory, like a kernel thread; only those ignore SIGSTOP.
-bool shows_death(pid_t pid) {
+bool shows_death(pid_t pid, uint64_t even_if_caught = 0) {
     std::ifstream status = about(pid, "status");
     if (!status) return true;
     uint64_t pending = 0, handled = 0;
@@ -91,7 +91,8 @@ bool shows_death(pid_t pid) {
         if (field == "VmSize:") has_memory = true;
         if (field == "SigIgn:") is_of_kernel = (mask() & bit_of(SIGSTOP)) != 0;
         if (field == "SigPnd:" || field == "ShdPnd:") pending |= mask();
-        if (field == "SigBlk:" || field == "SigIgn:" || field == "SigCgt:") handled |= mask();
+        if (field == "SigBlk:" || field == "SigIgn:") handled |= mask();
+        if (field == "SigCgt:") handled |= mask() & ~even_if_caught;
     }
     return (pending & ~handled & ~kHarmless) != 0 || (!has_memory && !is_of_kernel);
 }
@@ -156,6 +157,11 @@ std::string command_of(pid_t pid) {
 
 bool is_dying(pid_t pid) {
     return probe_process([pid] { return shows_death(pid); });
+}
+
+bool is_asked_to_end(pid_t pid) {
+    return probe_process(
+        [pid] { return shows_death(pid, bit_of(SIGINT) | bit_of(SIGQUIT) | bit_of(SIGTERM)); });
 }
 
 bool belongs_to(pid_t pid, pid_t process) {

@@ -36,6 +36,8 @@ std::string command_of(pid_t pid);
 // Has it been killed? The kernel tells of the first signal only, and not of which. True if it
 // cannot be known.
 bool is_dying(pid_t pid);
+// Is it dying, or does SIGINT, SIGQUIT or SIGTERM wait for its handler?
+bool is_asked_to_end(pid_t pid);
 
 // Is it a thread of this process, or of one of its descendants? Any thread names the process.
 bool belongs_to(pid_t pid, pid_t process);

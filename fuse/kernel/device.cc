@@ -122,6 +122,7 @@ RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags) 
     if (request.opcode == FUSE_GETATTR) facts.if_abandoned = Errc::io;
     facts.node = request.nodeid;
     facts.other_node = other_node_of(request, size);
+    facts.waits_for_lock = request.opcode == FUSE_SETLKW && lock && lock->lk.type != F_UNLCK;
     facts.is_repeatable = request.opcode == FUSE_READ || request.opcode == FUSE_SETLKW;
     const std::string_view name = attribute_name_of(request, size);
     const bool changes = facts.effect == RawFacts::Effect::changes ||

@@ -55,6 +55,7 @@ struct RawFacts {
     bool is_page = false;               // the write-back of a mapping
     bool runs_once = false;             // any other change
     bool may_have_run = false;          // such a change that a crashed client had received
+    bool waits_for_lock = false;
     bool depends_on_user = false;
     std::optional<bool> has_fsetid;
     std::optional<bool> keeps_setgid;  // SETXATTR of an ACL

@@ -31,7 +31,6 @@ void block_unlock(const RequestPtr& request, const client::InodePtr& inode, cons
             request->error(why.is_ok() ? status : Status(Errc::io));
         });
     if (!client::is_unidentified(caller.pid)) client::has_begun(caller.fate);
-    if (fuse_req_interrupted(request->raw()) != 0) mount.tracker.interrupt(caller.op);
     mount.pages.when_fresh([=] {
         if (!inode->pages.has_stores) return end(Status());
         LFS_LOG(error,

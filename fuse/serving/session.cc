@@ -216,7 +216,7 @@ size_t Session::unrepeatable_requests() const {
 
 std::vector<Bytes> Session::repeatable_requests() const {
     std::map<client::OpId, Bytes> by_age;
-    for (const auto& [req, bytes] : repeatable_) by_age[under_way_.at(req)] = bytes;
+    for (const auto& [req, bytes] : repeatable_) by_age[under_way_.at(req)->caller().op] = bytes;
     std::vector<Bytes> requests;
     for (auto& [op, bytes] : by_age) requests.push_back(std::move(bytes));
     return requests;
@@ -261,7 +261,7 @@ void Session::with_call(const RequestPtr& request, Task then) {
     if (request->call) return then();
     inspector_->find_call(request->caller().pid, [=, this](const SystemCall& call) {
         request->call = call;
-        if (!stopping_) go_on(*request, then);
+        if (!stopping_) then();
     });
 }
 
@@ -305,8 +305,7 @@ void Session::lead_second_try(const RequestPtr& request, InodeId directory, Task
     MovedDirectories* moved = moved_directories();
     if (!moved || moved->walk_by(thread)) return then();
     with_call(request, [=, this] {
-        if (!is_renaming(*request->call))
-            return moved->wait_for(directory, [=, this] { go_on(*request, then); });
+        if (!is_renaming(*request->call)) return moved->wait_for(directory, then);
         moved->lead_soon(directory);
         then();
     });
@@ -356,7 +355,7 @@ void Session::arrived(pid_t pid) {
 }
 
 void Session::watch(Request& request) {
-    under_way_[request.raw()] = request.caller().op;
+    under_way_[request.raw()] = &request;
     if (request.facts().is_repeatable)
         repeatable_[request.raw()].assign(dispatched_.begin(), dispatched_.end());
     fuse_req_interrupt_func(request.raw(), interrupted, this);
@@ -366,7 +365,7 @@ void Session::check_inside(const RequestPtr& request, Nodes nodes, Task then) {
     if (nodes[0] == 0) return then();
     vfs_.check_inside(request->caller(), inode(nodes[0]), [=, this](const Status& status) {
         if (!status.is_ok()) return request->error(status);
-        go_on(*request, [&] { check_inside(request, {nodes[1]}, then); });
+        check_inside(request, {nodes[1]}, then);
     });
 }
 
@@ -376,17 +375,13 @@ void Session::take_from_kernel(Nodes nodes, Task then) {
     KnownNodes::is_stand_in(node(nodes[0])) ? vfs_.take_from_kernel(inode(nodes[0]), next) : next();
 }
 
-// The kernel tells of a signal once. The next step of a request must hear of it too.
-void Session::go_on(const Request& request, const Task& step) {
-    const bool signalled = fuse_req_interrupted(request.raw()) != 0;
-    step();
-    if (signalled) vfs_.interrupt(request.caller().op);
-}
-
 void Session::answering(fuse_req_t req) {
     // libfuse's own registration first, so that interrupted() never meets a request that was
     // answered.
-    if (under_way_.erase(req) != 0) fuse_req_interrupt_func(req, nullptr, nullptr);
+    if (const auto watched = under_way_.extract(req)) {
+        fuse_req_interrupt_func(req, nullptr, nullptr);
+        signalled_.remove(*watched.mapped());
+    }
     repeatable_.erase(req);
     // Nothing is looked for while a request is under way: the daemons may need the processor for
     // it.
@@ -400,8 +395,8 @@ void Session::interrupted(fuse_req_t req, void* user) {
     auto it = self->under_way_.find(req);
     if (it == self->under_way_.end()) return;
     self->repeatable_.erase(req);  // a successor would not hear of the signal
-    // Posted, never inline: libfuse holds the request's lock here, and an answer would take it.
-    self->loop_.post([self, op = it->second] { self->vfs_.interrupt(op); });
+    // libfuse holds the request's lock here, and an answer would take it.
+    self->signalled_.add(*it->second);
 }
 
 }  // namespace lumeofs::fusefs

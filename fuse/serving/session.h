@@ -35,6 +35,7 @@
 #include "fuse/serving/live_upgrade.h"
 #include "fuse/serving/moved_directories.h"
 #include "fuse/serving/request.h"
+#include "fuse/serving/signalled_calls.h"
 #include "fuse/serving/working_directories.h"
 
 namespace lumeofs::fusefs {
@@ -138,7 +139,7 @@ public:
         if (!KnownNodes::is_stand_in(InodeId{std::max(nodes[0], nodes[1])}))
             return run_at(req, name, nodes, std::move(body));
         run_at(req, name, nodes, [=, this](const RequestPtr& request) {
-            take_from_kernel(nodes, [=, this] { go_on(*request, [&] { body(request); }); });
+            take_from_kernel(nodes, [=] { body(request); });
         });
     }
 
@@ -194,7 +195,6 @@ private:
     void take_from_kernel(Nodes nodes, Task then);
     void start_kernel_caches(Task done);
     void lead_second_try(const RequestPtr& request, InodeId directory, Task then);
-    void go_on(const Request& request, const Task& step);
     void receive();
     void prepare_buffer();
     bool receive_one();
@@ -240,8 +240,9 @@ private:
     std::condition_variable end_changed_;
     bool ended_ = false;  // unmounted, or stop()
 
-    std::map<fuse_req_t, client::OpId> under_way_;  // not answered yet
-    std::map<fuse_req_t, Bytes> repeatable_;        // those of them that a successor can repeat
+    std::map<fuse_req_t, const Request*> under_way_;  // not answered yet
+    std::map<fuse_req_t, Bytes> repeatable_;          // those of them that a successor can repeat
+    SignalledCalls signalled_{loop_, vfs_};
     View dispatched_;
     Timer unmount_timer_;
     bool quiet_ = false;    // nothing has come since the timer rang
