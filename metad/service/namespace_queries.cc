@@ -298,6 +298,7 @@ void NamespaceService::add_room(InodeId ino, wire::StatFsInfoT* info) const {
 void NamespaceService::keep_changed(LiveSession& session,
                                     const wire::AttrT& attr,
                                     wire::MetaReplyT* reply) {
+    if (attr.nlink == 0) return;  // N20
     if (!sessions_.directories().is_covered(session.id, InodeId{attr.ino}))
         keep(session, InodeId{attr.ino}, attr.mode, reply);
 }
@@ -309,6 +310,8 @@ void NamespaceService::keep(LiveSession& session,
                             wire::MetaReplyT* reply) {
     if (S_ISDIR(mode)) DirectoryNews::shown(session, ino);
     if (!S_ISDIR(mode) && leader_.leases.written_by_other(session.id, ino)) return;
+    // Its leases end without a recall when it is freed, but the trash can bring it back (N20).
+    if (reply->attr && reply->attr->ino == ino.value && reply->attr->nlink == 0) return;
     if (!leader_.readers.grant(session.id, ino, leader_.loop.now())) return;
     reply->kept.push_back(ino.value);
 }
