@@ -124,6 +124,7 @@ void Session::serve(const Task& usable) {
         copies_->wait();
         unmount_timer_.stop();
         upgrade_.end();
+        signalled_.clear();
         control_.reset();
         ledger_.reset();
         if (!telling_) return;

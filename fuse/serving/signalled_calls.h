@@ -15,10 +15,12 @@ namespace lumeofs::fusefs {
 
 class SignalledCalls {
 public:
-    SignalledCalls(Loop& loop, client::Vfs& vfs) : vfs_(vfs), timer_(loop) {}
+    SignalledCalls(Loop& loop, client::Vfs& vfs)
+        : vfs_(vfs), inspection_(loop), interruption_(loop) {}
 
     void add(const Request& request);  // never answers it from inside
     void remove(const Request& request);
+    void clear();
 
 private:
     struct Call {
@@ -26,11 +28,13 @@ private:
         bool ends = false;
     };
 
+    void schedule_inspection();
     void inspect();
+    void interrupt_ending();
 
     client::Vfs& vfs_;
     std::map<client::OpId, Call> calls_;
-    Timer timer_;
+    Timer inspection_, interruption_;
 };
 
 }  // namespace lumeofs::fusefs
