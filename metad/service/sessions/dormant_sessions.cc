@@ -46,7 +46,9 @@ void DormantSessions::peer_closed(const RpcPeer* peer) {
     for (auto& [id, session] : leader_.sessions) {
         if (session.peer.get() != peer) continue;
         session.peer.reset();
-        session.outage.hung_up = fencing_.silence(session.last_renewed) < lease;
+        // A leader that stalled counts silence anew, but a dormant client was not responsive.
+        session.outage.hung_up =
+            fencing_.silence(session.last_renewed) < lease && !leader_.leases.is_dormant(id);
         if (session.outage.hung_up && !session.ending)
             leader_.loop.after(lease - fencing_.silence(session.last_renewed) + kMillisecond,
                                leader_.guarded(hooks_.tick_sessions));
