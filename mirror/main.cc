@@ -6,7 +6,6 @@
 
 #include <cstdio>
 
-#include "common/base/log.h"
 #include "common/base/quantities.h"
 #include "common/base/version.h"
 #include "common/base/volume_words.h"

@@ -34,7 +34,6 @@
 #include "fuse/serving/expiry_trial.h"
 #include "fuse/serving/live_upgrade.h"
 #include "fuse/serving/moved_directories.h"
-#include "fuse/serving/request.h"
 #include "fuse/serving/signalled_calls.h"
 #include "fuse/serving/working_directories.h"
 

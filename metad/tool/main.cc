@@ -13,7 +13,6 @@
 #include "common/config/command_line.h"
 #include "common/env/daemon.h"
 #include "common/env/posix_file_system.h"
-#include "common/wire/mirror.h"
 #include "metad/config.h"
 #include "metad/tool/refound.h"
 #include "metad/tool/trees.h"
@@ -69,13 +68,6 @@ void describe(const Image& image) {
                count_text(totals.inodes, "inode"),
                size_text(totals.bytes),
                count_text(totals.chunks, "chunk"));
-}
-
-void tell_of_mirror(const Image& image) {
-    if (image.state->mirror().role != wire::MirrorRole::serving) return;
-    fmt::print(
-        "this volume is mirrored, and the other site may have newer data: it starts read-only. See "
-        "`lumeofs mirror status` and MIRROR.md before `lumeofs synceronly off`\n");
 }
 
 void tell_aside(const std::string& aside) {

@@ -12,6 +12,7 @@
 #include "common/env/daemon.h"
 #include "common/env/host_lookup.h"
 #include "common/env/legacy_data.h"
+#include "common/wire/mirror.h"
 #include "metad/consensus/storage.h"
 #include "metad/namespace/format.h"
 #include "metad/namespace/records/nodes.h"
@@ -239,6 +240,13 @@ Result<std::string> HeldDataDir::exchange(const std::string& fresh) {
     LFS_TRY(fs_.remove(mark));
     LFS_TRY(fs_.sync_dir(dir_));
     return aside;
+}
+
+void tell_of_mirror(const Image& image) {
+    if (image.state->mirror().role != wire::MirrorRole::serving) return;
+    fmt::print(
+        "this volume is mirrored, and the other site may have newer data: it starts read-only. See "
+        "`lumeofs mirror status` and MIRROR.md before `lumeofs synceronly off`\n");
 }
 
 }  // namespace lumeofs::metad::tool

@@ -46,4 +46,7 @@ private:
 // Only a host that refuses the connection has stopped its metad, unless the hosts are `lost`.
 Status check_stopped(const std::vector<raft::Member>& metads, bool lost);
 
+// Prints a warning if the restored volume is the primary of a mirror.
+void tell_of_mirror(const Image& image);
+
 }  // namespace lumeofs::metad::tool
