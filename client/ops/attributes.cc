@@ -270,8 +270,12 @@ void Attributes::resize(const Caller& caller,
     });
 }
 
-void Attributes::statfs(const Caller& caller, InodeId ino, Done<StatFs> done) {
+void Attributes::statfs(const Caller& caller,
+                        InodeId ino,
+                        Done<StatFs> done,
+                        uint64_t wanted_bytes) {
     wire::StatFsT op;
+    op.growth = wanted_bytes;
     op.ino = ino.value;
     if (const std::optional<Seen> seen = meta_.views.find(ino)) op.ino = seen->via.value;
     meta_.query(caller, op, [done = std::move(done)](const MetaAnswer& answer) {

@@ -39,7 +39,8 @@ public:
     void setattr(const Caller& caller, InodeId ino, const SetAttrs& attrs, Done<Attr> done);
     // For a caller whose kernel has not checked for him.
     void check_open(const Caller& caller, InodeId ino, uint32_t flags, StatusDone done);
-    void statfs(const Caller& caller, InodeId ino, Done<StatFs> done);
+    // If the root lacks `wanted_bytes`, the leader first waits for deleted data to be freed.
+    void statfs(const Caller& caller, InodeId ino, Done<StatFs> done, uint64_t wanted_bytes = 0);
     void was_read(InodeId ino);
     const Atimes& atimes() const { return atimes_; }
 

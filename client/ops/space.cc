@@ -54,13 +54,15 @@ void Space::fallocate(
 
 // A reservation that cannot fit does not fill the cluster first.
 void Space::check_room(const JobPtr& job) {
-    attributes_.statfs(job->caller, kRootInode, [=, this](const Result<StatFs>& room) {
+    const uint64_t length = job->end - job->from;
+    const uint64_t wanted = length - std::min(length, job->inode->shown().allocated);
+    const auto decide = [=, this](const Result<StatFs>& room) {
         const bool known = room && room->total_bytes > 0;
-        if (known && job->end - job->from >
-                         room->free_bytes + room->trash_bytes + job->inode->shown().allocated)
+        if (known && wanted > room->free_bytes + room->trash_bytes)
             return job->done(Status(Errc::nospc));
         if (job->caller.waits()) begin_step(job);
-    });
+    };
+    attributes_.statfs(job->caller, kRootInode, decide, wanted);
 }
 
 // --- steps

@@ -18,6 +18,15 @@
 #include "metad/service/sessions/page_recall.h"
 
 namespace lumeofs::metad {
+namespace {
+
+// A growth of the root announces a reservation. Like a write, it waits for deletions in progress.
+bool needs_freed_space(const wire::StatFsT& op, const wire::StatFsInfoT& room) {
+    return op.ino == kRootInode.value && op.growth > room.free_bytes + room.trash_bytes &&
+           op.growth <= room.total_bytes;
+}
+
+}  // namespace
 
 struct NamespaceService::Asked {
     wire::QueryT query;
@@ -26,6 +35,7 @@ struct NamespaceService::Asked {
     std::set<InodeId> flushed = {};  // directories whose writers have sent their logs for it
     bool overtaken = false;          // its name changed during a wait, and could do so for ever
     bool readers_recalled = false;
+    std::optional<SpacePressure::Freeing> freeing = {};
     // The state's answer, valid only within the call of query() that has read it.
     std::optional<wire::MetaReplyT> rows = {};
 
@@ -261,6 +271,11 @@ void NamespaceService::answer_query(Asked& asked, const wire::AttrT* shown) {
     if (shown && reply.attr) lay_over(*shown, reply.attr.get());
     if (const auto* op = query.op.AsStatFs(); op && reply.statfs) {
         add_room(InodeId{op->ino}, reply.statfs.get());
+        if (needs_freed_space(*op, *reply.statfs) && awaits_freed_space(leader_, asked.freeing)) {
+            const auto again = std::make_shared<Asked>(asked);
+            leader_.loop.after(kSecond / 5, leader_.guarded([this, again] { this->query(again); }));
+            return;
+        }
         if (op->growth != 0)
             leader_.state.note_growth(InodeId{op->ino}, op->growth, leader_.cluster_time());
     }

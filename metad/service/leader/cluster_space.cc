@@ -96,13 +96,16 @@ std::optional<ClusterSpace> final_class_space(const Leader& leader, const Policy
 }
 
 bool awaits_freed_space(Leader& leader) {
+    return awaits_freed_space(leader, leader.pressure.freeing);
+}
+
+bool awaits_freed_space(Leader& leader, std::optional<SpacePressure::Freeing>& freeing) {
     bool is_pending = leader.state.is_dropping_chunks() || has_closing_orphans(leader);
     uint64_t used = 0;
     for (const auto& [id, node] : leader.nodes) {
         used += node.used_bytes;
         is_pending = is_pending || (leader.nodes.usable(id) && is_freeing(leader, node));
     }
-    auto& freeing = leader.pressure.freeing;
     if (!is_pending) {
         freeing.reset();
         return false;

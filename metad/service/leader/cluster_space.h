@@ -20,6 +20,8 @@ std::optional<ClusterSpace> final_class_space(const Leader& leader, const Policy
 // The chunkds have not yet reported the space of all deletions and truncations. This ends after ten
 // seconds without progress, so that a stream of small deletions cannot postpone ENOSPC.
 bool awaits_freed_space(Leader& leader);
+// The same for one waiter, whose progress is counted apart from that of earlier ones.
+bool awaits_freed_space(Leader& leader, std::optional<SpacePressure::Freeing>& freeing);
 // A primary reports members as full whose heartbeats show space. Either may be outdated while space
 // is being reclaimed. True: the primary should ask again.
 bool doubts_report(Leader& leader, ChunkId chunk, const std::vector<uint64_t>& full);

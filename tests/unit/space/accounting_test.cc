@@ -106,6 +106,21 @@ TEST_CASE_FIXTURE(SmallCluster, "scratch files neither fill the cluster nor purg
     CHECK(!warns());
 }
 
+TEST_CASE_FIXTURE(SmallCluster, "a large reservation waits for the space of a deleted file") {
+    leave({500, 500, 500});
+    for (const Nanos pause : {3 * kSecond, Nanos{0}, kSecond / 2, 3 * kSecond}) {
+        REQUIRE(allocate("f", 320).is_ok());
+        cluster.run_for(pause);
+        REQUIRE(client.unlink(kRootInode, "f").is_ok());
+    }
+    REQUIRE(allocate("f", 320).is_ok());
+    cluster.run_for(10 * kSecond);
+    const Nanos start = cluster.now();
+    CHECK(allocate("g", 320).code() == Errc::nospc);
+    CHECK(cluster.now() - start < kSecond / 5);
+    CHECK(client.lookup("g")->size == 0);
+}
+
 TEST_CASE_FIXTURE(SmallCluster, "the trash is purged as far as needed before ENOSPC") {
     leave({500, 500, 500});
     fill_trash(12, 32 * kMiB);
