@@ -143,6 +143,16 @@ void KnownNodes::renamed(const Place& from, const Place& to, bool exchange) {
     if (other && exchange) move(other.mapped(), from);
 }
 
+void KnownNodes::retire(const Place& place) {
+    if (const auto it = nodes_.find(at(place)); it != nodes_.end()) ++it->second.generation;
+    left(place);
+}
+
+uint32_t KnownNodes::generation(InodeId ino) const {
+    const auto it = nodes_.find(ino);
+    return it == nodes_.end() ? 0 : it->second.generation;
+}
+
 void KnownNodes::has_no_name(InodeId ino) {
     const auto it = nodes_.find(ino);
     if (it == nodes_.end()) return;
@@ -225,6 +235,7 @@ void KnownNodes::save(wire::SavedNodesT* saved) const {
         wire::SavedNodeT& one = wire::append(saved->nodes);
         one.attr = std::make_unique<wire::AttrT>();
         client::put_attr(node.attr, one.attr.get());
+        one.attr->truncate_generation = node.generation;  // only regular files use this field
         one.lookups = node.names;
         one.place = saved_place(node.place);
         if (node.doubtful) one.doubtful = saved_place(*node.doubtful);
@@ -243,6 +254,7 @@ void KnownNodes::restore(const wire::SavedNodesT& saved) {
         if (!one->attr || !one->place) continue;
         Node& node = nodes_[InodeId{one->attr->ino}];
         node.attr = client::to_attr(*one->attr);
+        node.generation = static_cast<uint32_t>(one->attr->truncate_generation);
         node.names = one->lookups;
         node.place = restored_place(*one->place);
         if (one->doubtful) node.doubtful = restored_place(*one->doubtful);

@@ -66,6 +66,10 @@ public:
     void renamed(const Place& from, const Place& to, bool exchange);
     // The place is empty now, and the kernel knows it.
     void left(const Place& place) { at_.erase(place); }
+    // This mount has removed or replaced what was there. The kernel never uses such a directory's
+    // node again, but the trash can bring its number back: a new generation then gives a new node.
+    void retire(const Place& place);
+    uint32_t generation(InodeId ino) const;
     void forget(InodeId ino, uint64_t count);
     // An answer about attributes.
     void seen(const client::Attr& attr);
@@ -100,6 +104,7 @@ private:
         Nanos moved_at = 0;
         Nanos elsewhere_until = 0;
         int moves = 0;  // since its last rest
+        uint32_t generation = 0;
     };
     struct StandIn {
         InodeId directory;

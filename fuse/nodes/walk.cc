@@ -47,9 +47,10 @@ struct NodeHandle {  // the file_handle of a FUSE node
 };
 
 // Wherever the kernel has it. Only root may.
-int open_node(int mount, uint64_t number) {
+int open_node(int mount, uint64_t number, uint32_t generation) {
     NodeHandle handle{.high = static_cast<uint32_t>(number >> 32),
-                      .low = static_cast<uint32_t>(number)};
+                      .low = static_cast<uint32_t>(number),
+                      .generation = generation};
     return static_cast<int>(syscall(SYS_open_by_handle_at, mount, &handle, O_PATH | O_DIRECTORY));
 }
 
@@ -101,13 +102,13 @@ int Walk::go(const std::string& mount_point, dev_t device, const std::string& pa
 void Walk::replay(int root, const Step& step) {
     if (!step.directory) return;
     const int mount = openat(root, ".", O_RDONLY | O_DIRECTORY);
-    const int directory = open_node(mount, step.directory.value);
+    const int directory = open_node(mount, step.directory.value, step.generation);
     // A user opens no handle. His paths lead there unless the parents have moved, too.
     const bool by_handle = directory >= 0;
     const std::filesystem::path old_path = "." + step.old_path;
     const int from = by_handle ? open_path(directory, "..", RESOLVE_NO_XDEV)
                                : open_path(root, old_path.parent_path(), kInside);
-    const int to = by_handle ? open_node(mount, step.parent_number)
+    const int to = by_handle ? open_node(mount, step.parent_number, step.parent_generation)
                              : open_path(root, "." + step.parent_path, kInside);
     const std::string name = by_handle ? name_in_kernel(directory) : old_path.filename().string();
     take_step(step);  // the thread may have passed other directories

@@ -31,6 +31,7 @@ public:
         std::string old_path;
         std::string parent_path;
         uint64_t old_parent_number = 0;
+        uint32_t generation = 0, parent_generation = 0;
     };
 
     // 0, or an errno. ESTALE: the kernel would not move one. ENODEV: our mount is not there.

@@ -34,6 +34,7 @@ Bytes packed(fuse_req_t req, InodeId dir, const client::DirPage& page, size_t si
         if (plus) {
             if (entry.attr && !known.is_elsewhere(*entry.attr, {dir, entry.name})) {
                 param = to_entry(*entry.attr);
+                param.generation = known.generation(entry.attr->ino);
             } else {
                 param.attr.st_mode = static_cast<mode_t>(entry.type) << 12;
             }

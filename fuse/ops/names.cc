@@ -68,6 +68,8 @@ Walk::Step step_to(Session& s, const client::Attr& attr, const Place& place) {
     step.directory = attr.ino;
     step.place = place;
     step.parent_number = s.number(place.parent);
+    step.generation = known.generation(attr.ino);
+    step.parent_generation = known.generation(place.parent);
     if (!known.is_elsewhere(attr, place)) return step;
     step.old_path = known.path_of(attr.ino);
     step.parent_path = known.path_of(place.parent);
@@ -208,7 +210,7 @@ void remove_directory(fuse_req_t req, fuse_ino_t parent, const char* name) {
         const auto& caller = r->caller();
         s.vfs().rmdir(caller, s.inode(parent), name, [=, &s](const Status& status) {
             if (status.is_ok()) {
-                s.known_nodes().left({s.node(parent), name});
+                s.known_nodes().retire({s.node(parent), name});
                 follow_own_change(s, {s.node(parent), name});
             }
             r->error(status);
@@ -239,7 +241,11 @@ void rename_entry(fuse_req_t req,
     const bool replayed = moved && moved->walk_by(fuse_req_ctx(req)->pid);
     s.run_change(req, "rename", {parent, new_parent}, [=, &s](RequestPtr r) {
         const auto answer = [=, &s](const Status& status) {
-            note_rename(s, status.code(), from, to, (flags & RENAME_EXCHANGE) != 0);
+            const bool exchange = (flags & RENAME_EXCHANGE) != 0;
+            if (status.is_ok() && !exchange && !replayed &&
+                s.known_nodes().at(to) != s.known_nodes().at(from))
+                s.known_nodes().retire(to);
+            note_rename(s, status.code(), from, to, exchange);
             r->error(status);
         };
         s.second_tries().succeeded(r->caller().pid);

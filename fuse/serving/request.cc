@@ -102,6 +102,7 @@ void Request::entry(const client::Attr& attr, const Place& place) {
     if (watched_ && !attr.ino) watched_->error = ENOENT;
     fuse_entry_param param = to_entry(attr);
     param.ino = session_.number(attr.ino);
+    param.generation = session_.known_nodes().generation(attr.ino);
     param.attr.st_ino = session_.vfs().shown_number(attr.ino).value;
     if (KnownNodes::is_stand_in(place.parent)) param.entry_timeout = 0;  // no order finds it
     if (fuse_reply_entry(take(), &param) == 0) session_.named(attr, place);
