@@ -258,12 +258,13 @@ class Lab:
     def serves(self, name):
         return self.api("GET /health", name)["serving"]
 
-    def wait_until_stable(self, chunkds):
+    def wait_until_stable(self, chunkds, seconds=60):
         # The leader reports a killed daemon as online for some seconds, so each is asked itself.
         for name in sorted(self.stopped & set(self.running)):
             until(lambda: self.serves(name))
             self.stopped.remove(name)
-        until(lambda: (now := self.status())["stable"] and now["chunkds"]["online"] == chunkds)
+        until(lambda: (now := self.status())["stable"] and now["chunkds"]["online"] == chunkds,
+              seconds)
 
     def api(self, request, at=None, expect=(200, 202)):
         """`request`: "GET /nodes"; of the first metad that runs, unless `at` names a daemon.
