@@ -100,8 +100,10 @@ def campaign(_, count):
 
 
 def run_posix(directory, known=f"{TOP}/tests/posix/known_failures.txt"):
+    # Not every seed of local/differential meets its known failure.
+    seed = ["--seed", "0"] if known == UNIDENTIFIED else []
     return subprocess.call([sys.executable, f"{TOP}/tests/posix/run", "--known", known,
-                            os.path.abspath(directory), "--quick"])
+                            os.path.abspath(directory), "--quick", *seed])
 
 
 def posix(*_):
