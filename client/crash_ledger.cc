@@ -31,6 +31,7 @@ enum HandleField : size_t { kHandleId, kHandleInode, kHandleFlags, kIsDir, kIsCa
 enum LockField : size_t { kLockInode, kLockHandle, kIsFlock };
 enum ChangeField : size_t { kChangedInode, kOfData, kOfNames, kWasClosed };
 enum PagesField : size_t { kPagedInode, kPagedVersion };
+enum GenerationField : size_t { kGenerationInode, kNodeGeneration };
 
 constexpr Nanos kChangesChecked = 100 * kMillisecond;
 constexpr Nanos kSlowChecked = 500 * kMillisecond;
@@ -177,6 +178,15 @@ Result<wire::SavedClientT> CrashLedger::read(std::span<const Record> records) {
     return state;
 }
 
+void CrashLedger::read_generations(std::span<const Record> records, wire::SavedMountT* state) {
+    for (const Record& record : records) {
+        if (record.kind != Kind::generation) continue;
+        wire::SavedGenerationT& saved = wire::append(state->generations);
+        saved.ino = record.values[kGenerationInode];
+        saved.generation = static_cast<uint32_t>(record.values[kNodeGeneration]);
+    }
+}
+
 // --- records
 
 CrashLedger::Slot CrashLedger::add(const Record& record) {
@@ -220,6 +230,16 @@ void CrashLedger::view_counted(InodeId number) {
     if (is_in_kernel && !views_.contains(number)) views_[number] = add_view(number);
     if (is_in_kernel) return;
     if (const auto gone = views_.extract(number)) remove(gone.mapped());
+}
+
+void CrashLedger::note_generation(InodeId ino, uint32_t generation) {
+    if (generation == 0) {
+        if (const auto gone = generations_.extract(ino)) remove(gone.mapped());
+    } else if (Slot& slot = generations_[ino]; slot == 0) {
+        slot = add({Kind::generation, 0, {ino.value, generation}});
+    } else {
+        records_[slot].values[kNodeGeneration] = generation;
+    }
 }
 
 // The source of the mount may name only servers that have been replaced since.

@@ -27,8 +27,20 @@ namespace lumeofs::client {
 class CrashLedger {
 public:
     // Raise it when a record changes, or the layout of the file (fuse/serving/session_start.cc).
+    // A reader skips kinds that it does not know.
     static constexpr uint32_t kVersion = 2;
-    enum class Kind : uint32_t { free, header, metad, view, handle, lock, change, pages, stores };
+    enum class Kind : uint32_t {
+        free,
+        header,
+        metad,
+        view,
+        handle,
+        lock,
+        change,
+        pages,
+        stores,
+        generation
+    };
     struct Record {
         Kind kind = Kind::free;
         int32_t pid = 0;
@@ -41,6 +53,7 @@ public:
     // `alive_at` is that of the crashed client that it continues, if any.
     CrashLedger(Loop& loop, Vfs& vfs, Grow grow, Nanos alive_at = 0);
     static Result<wire::SavedClientT> read(std::span<const Record> records);
+    static void read_generations(std::span<const Record> records, wire::SavedMountT* state);
     static constexpr size_t kFirstRecords = 1'024;
 
     // --- before the answer to a request
@@ -55,6 +68,8 @@ public:
     void note_pages(InodeId ino);
     // The kernel has got or forgotten a directory of a view.
     void view_counted(InodeId number);
+    // The kernel gets this directory with another generation from now on. The default is 0.
+    void note_generation(InodeId ino, uint32_t generation);
 
 private:
     using Slot = size_t;
@@ -78,6 +93,7 @@ private:
     std::map<std::pair<InodeId, int32_t>, Slot> changes_;
     std::map<InodeId, std::map<std::tuple<HandleId, int32_t, bool>, Slot>> locks_;
     std::unordered_map<InodeId, Slot> views_;
+    std::unordered_map<InodeId, Slot> generations_;
     std::map<InodeId, Slot> pages_;
     std::map<InodeId, Slot> stores_;  // files with KernelPages::has_stores
     std::set<std::string> metads_;

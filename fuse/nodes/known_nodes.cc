@@ -78,6 +78,7 @@ void KnownNodes::named(const client::Attr& attr, const Place& place) {
     if (!is_kept(attr)) return;
     Node& node = nodes_[attr.ino];
     ++node.names;
+    generations_.named(attr.ino);
     node.attr = attr;
     if (!is_place(attr, place)) return;
     if (!sure) node.elsewhere_until = loop_.now() + kRest;
@@ -144,13 +145,8 @@ void KnownNodes::renamed(const Place& from, const Place& to, bool exchange) {
 }
 
 void KnownNodes::retire(const Place& place) {
-    if (const auto it = nodes_.find(at(place)); it != nodes_.end()) ++it->second.generation;
+    if (const InodeId ino = at(place)) generations_.retire(ino);
     left(place);
-}
-
-uint32_t KnownNodes::generation(InodeId ino) const {
-    const auto it = nodes_.find(ino);
-    return it == nodes_.end() ? 0 : it->second.generation;
 }
 
 void KnownNodes::has_no_name(InodeId ino) {
@@ -163,8 +159,9 @@ void KnownNodes::has_no_name(InodeId ino) {
 void KnownNodes::forget(InodeId ino, uint64_t count) {
     if (is_stand_in(ino)) return forget_stand_in(ino);
     auto it = nodes_.find(ino);
-    if (it == nodes_.end()) return;
+    if (it == nodes_.end()) return generations_.forgotten(ino);
     if (it->second.names <= count) {
+        generations_.forgotten(ino);
         has_no_name(ino);
         nodes_.erase(it);
     } else {
@@ -235,7 +232,6 @@ void KnownNodes::save(wire::SavedNodesT* saved) const {
         wire::SavedNodeT& one = wire::append(saved->nodes);
         one.attr = std::make_unique<wire::AttrT>();
         client::put_attr(node.attr, one.attr.get());
-        one.attr->truncate_generation = node.generation;  // only regular files use this field
         one.lookups = node.names;
         one.place = saved_place(node.place);
         if (node.doubtful) one.doubtful = saved_place(*node.doubtful);
@@ -254,7 +250,6 @@ void KnownNodes::restore(const wire::SavedNodesT& saved) {
         if (!one->attr || !one->place) continue;
         Node& node = nodes_[InodeId{one->attr->ino}];
         node.attr = client::to_attr(*one->attr);
-        node.generation = static_cast<uint32_t>(one->attr->truncate_generation);
         node.names = one->lookups;
         node.place = restored_place(*one->place);
         if (one->doubtful) node.doubtful = restored_place(*one->doubtful);

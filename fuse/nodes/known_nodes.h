@@ -20,6 +20,7 @@
 
 #include "client/base/types.h"
 #include "common/env/loop.h"
+#include "fuse/nodes/node_generations.h"
 
 namespace lumeofs::wire {
 struct SavedNodesT;
@@ -66,10 +67,9 @@ public:
     void renamed(const Place& from, const Place& to, bool exchange);
     // The place is empty now, and the kernel knows it.
     void left(const Place& place) { at_.erase(place); }
-    // This mount has removed or replaced what was there. The kernel never uses such a directory's
-    // node again, but the trash can bring its number back: a new generation then gives a new node.
-    void retire(const Place& place);
-    uint32_t generation(InodeId ino) const;
+    void retire(const Place& place);  // this mount has removed or replaced what was there
+    uint32_t generation(InodeId ino) const { return generations_.of(ino); }
+    NodeGenerations& generations() { return generations_; }
     void forget(InodeId ino, uint64_t count);
     // An answer about attributes.
     void seen(const client::Attr& attr);
@@ -104,7 +104,6 @@ private:
         Nanos moved_at = 0;
         Nanos elsewhere_until = 0;
         int moves = 0;  // since its last rest
-        uint32_t generation = 0;
     };
     struct StandIn {
         InodeId directory;
@@ -127,6 +126,7 @@ private:
     std::unordered_map<InodeId, StandIn> stand_ins_;
     std::unordered_map<Place, std::set<InodeId>, Hash> stand_ins_at_;
     uint64_t next_stand_in_;
+    NodeGenerations generations_;
 };
 
 }  // namespace lumeofs::fusefs

@@ -204,17 +204,31 @@ void follow_own_change(Session& s, const Place& place) {
     for (InodeId directory : directories) s.moved_directories()->lead_soon(directory);
 }
 
+// `unlisted`: the directory, if KnownNodes does not have its name.
+void remove_directory_at(Session& s, const RequestPtr& r, const Place& place, InodeId unlisted) {
+    const InodeId parent = s.known_nodes().inode_of(place.parent);
+    s.vfs().rmdir(r->caller(), parent, place.name, [=, &s](const Status& status) {
+        if (status.is_ok()) {
+            if (unlisted) s.known_nodes().generations().retire(unlisted);
+            s.known_nodes().retire(place);
+            follow_own_change(s, place);
+        }
+        r->error(status);
+    });
+}
+
 void remove_directory(fuse_req_t req, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
-    s.run_change(req, "rmdir", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
-        const auto& caller = r->caller();
-        s.vfs().rmdir(caller, s.inode(parent), name, [=, &s](const Status& status) {
-            if (status.is_ok()) {
-                s.known_nodes().retire({s.node(parent), name});
-                follow_own_change(s, {s.node(parent), name});
-            }
-            r->error(status);
-        });
+    const Place place{s.node(parent), name};
+    s.run_change(req, "rmdir", {parent}, [=, &s](const RequestPtr& r) {
+        const KnownNodes& known = s.known_nodes();
+        if (known.at(place) || !known.stood_in_at(place).empty())
+            return remove_directory_at(s, r, place, {});
+        // The kernel has the name from a client that has crashed since.
+        s.vfs().lookup(
+            r->caller(), s.inode(parent), place.name, [=, &s](const Result<client::Attr>& found) {
+                found ? remove_directory_at(s, r, place, found->ino) : r->error(found.status());
+            });
     });
 }
 

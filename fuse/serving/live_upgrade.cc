@@ -140,6 +140,9 @@ void LiveUpgrade::hand_over() {
     state.client = std::make_unique<wire::SavedClientT>(transfer.save());
     state.nodes = std::make_unique<wire::SavedNodesT>();
     session_.known_nodes().save(state.nodes.get());
+    session_.known_nodes().generations().visit([&state](InodeId ino, uint32_t generation) {
+        wire::append(state.generations) = {{}, ino.value, generation};
+    });
     for (Bytes& request : session_.repeatable_requests())
         wire::append(state.requests).bytes = std::move(request);
     for (const Held& one : held_) wire::append(state.requests).bytes = one.request;

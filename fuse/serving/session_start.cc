@@ -184,6 +184,7 @@ Result<wire::SavedMountT> Session::recover(OwnedFd ledger) {
                client::CrashLedger::read(ledger_records(memory, init_flags_)));
     wire::SavedMountT state;
     state.client = std::make_unique<wire::SavedClientT>(std::move(saved));
+    client::CrashLedger::read_generations(ledger_records(memory, init_flags_), &state);
     const int fd = fuse_session_fd(session_);
     if (!init_flags_.resends()) {
         LFS_ASSIGN(std::vector<Bytes> requests, RequestJournal::read(memory.bytes()));
@@ -200,6 +201,8 @@ void Session::restore(wire::SavedMountT& state) {
     alive_at_ = state.client->alive_at_ns;
     upgrade_.inherit(state);
     if (state.nodes) known_nodes_.restore(*state.nodes);
+    for (const auto& one : state.generations)
+        known_nodes_.generations().inherit(InodeId{one->ino}, one->generation);
     for (const auto& request : state.requests) {
         if (request->bytes.size() >= sizeof(fuse_in_header))
             inherited_.push_back(std::move(request->bytes));
@@ -235,6 +238,9 @@ void Session::start_ledger() {
         return grown ? ledger_records(ledger_memory_, init_flags_) : std::span<LedgerRecord>();
     };
     ledger_ = std::make_unique<client::CrashLedger>(loop_, vfs_, grow, alive_at_);
+    known_nodes_.generations().watch([this](InodeId ino, uint32_t generation) {
+        if (ledger_) ledger_->note_generation(ino, generation);
+    });
 }
 
 bool Session::announce() {

@@ -27,3 +27,41 @@ def restored(*_):
         os.close(descriptor)
     mount.unmount()
     return "after rmdir and after rename"
+
+
+def restored_around_crashes(*_):
+    mount = Mount("crashing")
+    top = os.path.abspath("crashing/crashes")
+    names = "early", "late", "during", "after"
+    for name in names:
+        sh(f"mkdir -p {top}/{name}; echo data >{top}/{name}/file")
+    sh(f"lumeofs trash time /crashes 1h; lumeofs sync {top}")
+    old = [os.open(f"{top}/{name}", os.O_PATH) for name in names]
+    sh(f"""cd {top}; rm -r early late during/file; lumeofs sync .
+           lumeofs trash restore /crashes/early""")
+    new = [os.open(f"{top}/early", os.O_PATH)]
+    parent = os.open(top, os.O_PATH)
+    os.stat("during", dir_fd=parent)
+    mount.kill_client()
+    os.rmdir("during", dir_fd=parent)  # by a name that the kernel may still have cached
+    sh(f"rm -r {top}/after; lumeofs sync {top}")
+    for name in names[1:]:
+        sh(f"lumeofs trash restore /crashes/{name}/file")
+        new.append(os.open(f"{top}/{name}", os.O_PATH))
+
+    def check():
+        sh(f"touch mnt/crashes/* mnt/crashes/$RANDOM; ls -lR {top}")
+        for name, directory in zip(names, new):
+            assert os.listdir(f"{top}/{name}") == ["file"], name
+            assert os.stat("file", dir_fd=directory).st_size == 5, name
+
+    check()
+    for descriptor in old:  # the kernel returns lookups that the new client has not counted
+        os.close(descriptor)
+    check()
+    mount.kill_client()
+    check()
+    for descriptor in parent, *new:
+        os.close(descriptor)
+    mount.unmount()
+    return "removed before, during and after a restart"

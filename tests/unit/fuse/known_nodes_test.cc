@@ -18,6 +18,24 @@ client::Attr attr_of(uint64_t ino, uint32_t mode) {
 
 }  // namespace
 
+TEST_CASE("a generation ends with the removed node, unless the directory has returned") {
+    FakeLoop loop;
+    KnownNodes nodes(loop, 0);
+    uint32_t recorded = 0;
+    nodes.generations().watch([&](InodeId, uint32_t generation) { recorded = generation; });
+    const client::Attr attr = attr_of(5, S_IFDIR);
+    const Place place{kRootInode, "d"};
+    for (const bool returns : {false, true}) {
+        nodes.named(attr, place);
+        nodes.retire(place);
+        CHECK(recorded == 1);
+        if (returns) nodes.named(attr, place);
+        nodes.forget(attr.ino, 9);  // with the lookups of a crashed client
+        CHECK(nodes.generation(attr.ino) == (returns ? 1 : 0));
+        CHECK(recorded == nodes.generation(attr.ino));
+    }
+}
+
 TEST_CASE("a removed directory looks as it did last, without links, until the kernel forgets it") {
     FakeLoop loop;
     KnownNodes dirs(loop, 0);
