@@ -14,6 +14,7 @@
 #include "common/env/legacy_data.h"
 #include "common/wire/mirror.h"
 #include "metad/consensus/storage.h"
+#include "metad/namespace/command_time.h"
 #include "metad/namespace/format.h"
 #include "metad/namespace/records/nodes.h"
 #include "metad/namespace/records/restore.h"
@@ -43,6 +44,8 @@ Status order_adoption(Image& image, const Credentials& keys) {
         // Only the note of the restored time can be too new, and the cluster does without it.
         return needed_format(op) > format ? Status() : image.command(std::move(op), now, reign);
     };
+    const auto trash_time = trash_time_before_step(records, image.state->last_now_ns(), now);
+    if (trash_time && image.state->format().has(Feature::trash_clock)) LFS_TRY(apply(*trash_time));
     LFS_TRY(apply(record::Adoption{generation}.save()));
     LFS_TRY(apply(record::RestorePoint{image.as_of}.save()));
     for (const raft::Member& one : image.lost) LFS_TRY(apply(record::RetiredMetad{one.id}.save()));

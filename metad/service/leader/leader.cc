@@ -4,11 +4,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/base/cluster_time.h"
 #include "common/base/planted_bug.h"
 #include "common/base/words.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
+#include "metad/namespace/command_time.h"
 #include "metad/namespace/format.h"
 #include "metad/namespace/records/cluster.h"
 #include "metad/namespace/records/nodes.h"
@@ -104,9 +104,8 @@ int64_t Leader::cluster_time() {
     // In this order, a pause between the two readings cannot put cluster time ahead.
     const Nanos wall = loop.wall_now();
     const Nanos local = loop.now();
-    const Nanos elapsed = last_time_.cluster == 0 ? 0 : local - last_time_.local;
-    const Nanos running = last_time_.cluster + elapsed - elapsed / kSlewDivisor;
-    last_time_ = {next_time(std::max(running, state.last_now_ns()), wall), local};
+    const Nanos elapsed = local - last_time_.local;
+    last_time_ = {command_time(last_time_.cluster, elapsed, state.last_now_ns(), wall), local};
     return last_time_.cluster;
 }
 
@@ -126,6 +125,11 @@ void Leader::propose_raw(wire::CommandOpUnion op, std::function<void(Result<Byte
     wire::CommandT command;
     command.now_ns = cluster_time();
     if (state.reign().id != reign) command.reign = reign;
+    const auto trash_time = trash_time_before_step(records(), state.last_now_ns(), command.now_ns);
+    if (trash_time && format().has(Feature::trash_clock)) {
+        command.op = trash_time->command();
+        consensus.propose(wire::encode<wire::Command>(command), [](const Result<Bytes>&) {});
+    }
     command.op = std::move(op);
     consensus.propose(wire::encode<wire::Command>(command), guarded(std::move(done)));
 }

@@ -2,14 +2,10 @@
 #include "metad/service/repair/trash_clock.h"
 
 #include "common/base/planted_bug.h"
+#include "metad/namespace/command_time.h"
 #include "metad/namespace/records/upkeep.h"
 
 namespace lumeofs::metad {
-namespace {
-
-constexpr Nanos kStepFollowed = 15 * kMinute;  // an idle cluster commits every ten minutes
-
-}  // namespace
 
 TrashClock::TrashClock(Leader& leader)
     : leader_(leader), now_(leader.state.last_now_ns()), ticked_at_(leader.loop.now()) {
@@ -24,11 +20,12 @@ void TrashClock::tick() {
     const std::vector<TrashRow> oldest = leader_.state.trash_after(0, 1);
     now_ = std::max(now_ + elapsed + elapsed / 16,
                     oldest.empty() ? cluster : static_cast<Nanos>(oldest.front().entry));
-    const bool lags = cluster - now_ > kStepFollowed && !planted_bug("metad.trash_follows_clock");
+    const bool lags =
+        cluster - now_ > kTimeStepFollowed && !planted_bug("metad.trash_follows_clock");
     if (!lags) now_ = cluster;
 
     const auto saved = record::TrashTime::load(leader_.records());
-    const bool is_current = saved ? lags && now_ - saved->time < kStepFollowed : !lags;
+    const bool is_current = saved ? lags && now_ - saved->time < kTimeStepFollowed : !lags;
     if (is_current || !leader_.format().has(Feature::trash_clock) || std::exchange(saving_, true))
         return;
     const record::TrashTime current{now_};
