@@ -276,7 +276,7 @@ void NamespaceService::answer_query(Asked& asked, const wire::AttrT* shown) {
             leader_.loop.after(kSecond / 5, leader_.guarded([this, again] { this->query(again); }));
             return;
         }
-        if (op->growth != 0)
+        if (op->growth != 0 && op->ino != kRootInode.value)
             leader_.state.note_growth(InodeId{op->ino}, op->growth, leader_.cluster_time());
     }
     keep_answer(query, &reply);

@@ -26,6 +26,7 @@ Status place_chunks(Leader& leader,
         if (placed.code() == Errc::nospc && request_space(leader))
             return Status(Errc::unavailable, "space is being reclaimed");
         LFS_ASSIGN(const auto members, std::move(placed));
+        note_found_space(leader);
         auto placement = std::make_unique<wire::PlacementT>();
         placement->index = index;
         for (NodeId node : members) placement->members.push_back(node.value);

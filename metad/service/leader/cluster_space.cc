@@ -10,6 +10,8 @@ namespace {
 
 constexpr Nanos kReportDoubted = 3 * kSecond;
 constexpr Nanos kFreeingAwaited = 10 * kSecond;
+// A client repeats a query after 2, 4 and then every 8 seconds, and each try starts its own wait.
+constexpr Nanos kFreeingAwaitedByQuery = 5 * kSecond;
 
 uint64_t capacity_under(const Policy& policy, const std::vector<uint64_t>& bytes) {
     const size_t shards = policy.k + policy.m;
@@ -24,6 +26,12 @@ bool is_freeing(const Leader& leader, const LiveNode& node) {
            !leader.state.garbage_of_node(node.node, {}, 1).empty();
 }
 
+uint64_t used_by_all_nodes(const Leader& leader) {
+    uint64_t used = 0;
+    for (const auto& [id, node] : leader.nodes) used += node.used_bytes;
+    return used;
+}
+
 // A file that is deleted just after its close is an orphan for a second or two.
 bool has_closing_orphans(Leader& leader) {
     return std::ranges::any_of(leader.state.orphans({}, 256), [&leader](InodeId ino) {
@@ -35,6 +43,25 @@ bool has_closing_orphans(Leader& leader) {
             return !leader.sessions.contains(id) && leader.state.session(id);
         });
     });
+}
+
+bool awaits_progress(Leader& leader,
+                     std::optional<SpacePressure::Freeing>& freeing,
+                     Nanos patience) {
+    bool is_pending = leader.state.is_dropping_chunks() || has_closing_orphans(leader);
+    for (const auto& [id, node] : leader.nodes)
+        is_pending = is_pending || (leader.nodes.usable(id) && is_freeing(leader, node));
+    const Nanos now = leader.loop.now();
+    const uint64_t used = used_by_all_nodes(leader);
+    if (is_pending) leader.pressure.freed_at = now;
+    if (!is_pending || (freeing && used + kChunkSize <= freeing->used_bytes)) {
+        freeing.reset();
+        return is_pending;
+    }
+    if (!freeing || now - freeing->seen_at > patience)
+        freeing = SpacePressure::Freeing{now, now, used};
+    freeing->seen_at = now;
+    return now - freeing->progress_at < patience;
 }
 
 }  // namespace
@@ -96,26 +123,18 @@ std::optional<ClusterSpace> final_class_space(const Leader& leader, const Policy
 }
 
 bool awaits_freed_space(Leader& leader) {
-    return awaits_freed_space(leader, leader.pressure.freeing);
+    return awaits_progress(leader, leader.pressure.freeing, kFreeingAwaited);
 }
 
 bool awaits_freed_space(Leader& leader, std::optional<SpacePressure::Freeing>& freeing) {
-    bool is_pending = leader.state.is_dropping_chunks() || has_closing_orphans(leader);
-    uint64_t used = 0;
-    for (const auto& [id, node] : leader.nodes) {
-        used += node.used_bytes;
-        is_pending = is_pending || (leader.nodes.usable(id) && is_freeing(leader, node));
-    }
-    if (!is_pending) {
-        freeing.reset();
-        return false;
-    }
-    const Nanos now = leader.loop.now();
-    if (!freeing || used + kChunkSize <= freeing->used_bytes ||
-        now - freeing->seen_at > kFreeingAwaited)
-        freeing = SpacePressure::Freeing{now, now, used};
-    leader.pressure.freed_at = freeing->seen_at = now;
-    return now - freeing->progress_at < kFreeingAwaited;
+    return awaits_progress(leader, freeing, kFreeingAwaitedByQuery);
+}
+
+void note_found_space(Leader& leader) {
+    std::optional<SpacePressure::Freeing>& freeing = leader.pressure.freeing;
+    if (!freeing) return;
+    const uint64_t used = used_by_all_nodes(leader);
+    if (used + kChunkSize <= freeing->used_bytes) freeing.reset();
 }
 
 bool doubts_report(Leader& leader, ChunkId chunk, const std::vector<uint64_t>& full) {

@@ -22,6 +22,8 @@ std::optional<ClusterSpace> final_class_space(const Leader& leader, const Policy
 bool awaits_freed_space(Leader& leader);
 // The same for one waiter, whose progress is counted apart from that of earlier ones.
 bool awaits_freed_space(Leader& leader, std::optional<SpacePressure::Freeing>& freeing);
+// A new chunk has found space. If deletions have freed it, the next wait gets its own ten seconds.
+void note_found_space(Leader& leader);
 // A primary reports members as full whose heartbeats show space. Either may be outdated while space
 // is being reclaimed. True: the primary should ask again.
 bool doubts_report(Leader& leader, ChunkId chunk, const std::vector<uint64_t>& full);

@@ -106,6 +106,17 @@ TEST_CASE_FIXTURE(SmallCluster, "scratch files neither fill the cluster nor purg
     CHECK(!warns());
 }
 
+TEST_CASE_FIXTURE(SmallCluster, "a cluster can be filled and emptied repeatedly") {
+    leave({300, 300, 300});
+    for (int round = 0; round < 10; ++round) {
+        CAPTURE(round);
+        for (const char* name : {"a", "b", "c", "d"}) REQUIRE(allocate(name, 62).is_ok());
+        cluster.run_for(3 * kSecond);
+        for (const char* name : {"a", "b", "c", "d"})
+            REQUIRE(client.unlink(kRootInode, name).is_ok());
+    }
+}
+
 TEST_CASE_FIXTURE(SmallCluster, "a large reservation waits for the space of a deleted file") {
     leave({500, 500, 500});
     for (const Nanos pause : {3 * kSecond, Nanos{0}, kSecond / 2, 3 * kSecond}) {
@@ -119,6 +130,26 @@ TEST_CASE_FIXTURE(SmallCluster, "a large reservation waits for the space of a de
     CHECK(allocate("g", 320).code() == Errc::nospc);
     CHECK(cluster.now() - start < kSecond / 5);
     CHECK(client.lookup("g")->size == 0);
+}
+
+TEST_CASE_FIXTURE(SmallCluster, "small deletions do not hold up a reservation that cannot fit") {
+    leave({500, 500, 500});
+    REQUIRE(allocate("f", 320).is_ok());
+    cluster.run_for(3 * kSecond);
+    const HandleId file = client.create("g")->handle;
+    Namer other{cluster, 8, false};
+    std::optional<Status> reserved;
+    for (int i = 0; i < 100 && !reserved; ++i) {
+        REQUIRE(other.open(other.written("small", pattern(1, 100'000))).is_ok());
+        REQUIRE(other.unlink(kRootInode, "small").is_ok());
+        if (i == 5)
+            client.vfs->fallocate(client.caller, file, 0, 0, 320 * kMiB, [&](const Status& status) {
+                reserved = status;
+            });
+        cluster.run_for(kSecond / 4);
+    }
+    REQUIRE(reserved.has_value());
+    CHECK(reserved->code() == Errc::nospc);
 }
 
 TEST_CASE_FIXTURE(SmallCluster, "the trash is purged as far as needed before ENOSPC") {
@@ -152,7 +183,8 @@ TEST_CASE_FIXTURE(SmallCluster, "a full metad purges the trash only if that help
 TEST_CASE_FIXTURE(SmallCluster, "a clock that jumps ahead does not shorten the retention") {
     fill_trash(3, 100);
     cluster.servers().metad(0).skew.wall_offset += 400 * kDay;
-    cluster.run_for(10 * kSecond);
+    SUBCASE("the leader fails later") { cluster.run_for(10 * kSecond); }
+    SUBCASE("the leader fails after its next command") {}
     REQUIRE(client.mkdir(kRootInode, "stamped").is_ok());
     cluster.kill_metad(0);
     cluster.start_metad(0);
