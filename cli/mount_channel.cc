@@ -16,6 +16,8 @@ namespace lumeofs::cli {
 namespace {
 
 constexpr Nanos kMountChannelPatience = 10 * kSecond;
+// A change may have to wait until the session of a failed host has ended.
+constexpr Nanos kMountChangePatience = 2 * kMinute;
 
 }  // namespace
 
@@ -70,7 +72,8 @@ ApiAnswer MountChannel::ask(ApiRequest request) const {
                                   {"descriptor", fd_},
                                   {"arguments", request.arguments.set("root", root_)}}
                                  .compact();
-    const Nanos end = time_now() + kMountChannelPatience;
+    const Nanos end =
+        time_now() + (request.method == "GET" ? kMountChannelPatience : kMountChangePatience);
     for (bool is_repeat = false;; is_repeat = true) {
         ApiAnswer answer = exchange(text);
         if (answer.status == kWriteCheckNeeded)

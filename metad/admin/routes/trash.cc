@@ -123,14 +123,18 @@ struct Work : std::enable_shared_from_this<Work> {
     void answer(bool at_end) const {
         if (at_end && last == 0 && otherwise) return done(*otherwise);
         Json out = {{"done", count}, {"left_out", left_out}, {"why", Json::unless_empty(why)}};
-        done({200, out.set("next", at_end ? Json() : Json(fmt::format("{}:{}", cursor, last)))});
+        const std::string rest = keeps_since ? fmt::format(":0:0:{}", since) : "";
+        done({200,
+              out.set("next", at_end ? Json() : Json(fmt::format("{}:{}{}", cursor, last, rest)))});
     }
     void answer_prepared(const TrashRow& first, uint64_t before, uint64_t since_entry) const {
-        const std::string next =
+        std::string next =
             fmt::format("{}:{}:{}:{}", before, since_entry, first.entry, first.ino.value);
+        if (keeps_since) next += fmt::format(":{}", since);
         done({200, {{"done", 0}, {"left_out", left_out}, {"why", Json()}, {"next", next}}});
     }
-    bool was_first_restored() const;
+    // Also by an earlier try of this request, which may still have been waiting.
+    bool was_restored(uint64_t entry, InodeId ino) const;
     wire::RestoreT new_restore() const {
         wire::RestoreT op;
         if (scope.user) op.user = std::make_unique<wire::CallerT>(*scope.user);
@@ -157,6 +161,7 @@ struct Work : std::enable_shared_from_this<Work> {
     uint64_t last = 0;    // that was restored
     uint64_t since = 0;   // 0: the last removal alone
     bool prepares = false;
+    bool keeps_since = false;  // in the cursor, which a leader of format 2 would refuse
     uint64_t first_entry = 0;  // of a prepared restore
     InodeId first_inode;
     uint64_t count = 0, left_out = 0;
@@ -171,21 +176,23 @@ Status Work::read_cursor(const ApiRequest& request) {
     std::istringstream parts(given);
     for (std::string part; std::getline(parts, part, ':');)
         fields.push_back(parse_number(part).value_or(UINT64_MAX));
-    if ((fields.size() != 2 && fields.size() != 4) || std::ranges::max(fields) > kNewest)
+    if ((fields.size() != 2 && fields.size() != 4 && fields.size() != 5) ||
+        std::ranges::max(fields) > kNewest)
         return Status(Errc::inval, "after must be the `next` value of the previous response");
-    fields.resize(4);
+    fields.resize(5);
     cursor = fields[0];
     last = fields[1];
     first_entry = fields[2];
     first_inode = InodeId{fields[3]};
+    since = fields[4];
     return Status();
 }
 
-bool Work::was_first_restored() const {
-    if (first_entry == 0) return false;
-    const std::vector<TrashRow> entries = at.leader.state.trash_after(first_entry - 1, 1);
-    return (entries.empty() || entries[0].entry != first_entry) &&
-           at.leader.state.inode(first_inode).value_or(wire::AttrT()).nlink != 0;
+bool Work::was_restored(uint64_t entry, InodeId ino) const {
+    if (entry == 0) return false;
+    const std::vector<TrashRow> entries = at.leader.state.trash_after(entry - 1, 1);
+    return (entries.empty() || entries[0].entry != entry) &&
+           at.leader.state.inode(ino).value_or(wire::AttrT()).nlink != 0;
 }
 
 // The entry at the path, and the directories above it that were removed. With `to` that one alone.
@@ -210,7 +217,8 @@ void Work::restore_way(std::vector<Step> way, const std::optional<Place>& to) {
     add_entry(&op, entry, to.value_or(Place{entry.parent, entry.name}));
     carry_out(
         at, std::move(op), [=, this, self = shared_from_this()](const wire::MetaReplyT& reply) {
-            if (to && static_cast<Errc>(reply.errc) == Errc::exist) {
+            const bool has_failed = reply.errc != 0 && !was_restored(entry.entry, entry.ino);
+            if (has_failed && to && static_cast<Errc>(reply.errc) == Errc::exist) {
                 return done(
                     api_error(Status(Errc::exist,
                                      fmt::format("restoring {}: the target '{}' exists; --to takes "
@@ -218,7 +226,7 @@ void Work::restore_way(std::vector<Step> way, const std::optional<Place>& to) {
                                                  path,
                                                  to->name))));
             }
-            if (reply.errc != 0) return done(refusal(reply, "restoring " + path));
+            if (has_failed) return done(refusal(reply, "restoring " + path));
             ++count;
             cursor = last = entry.entry;
             restore_way(way, std::nullopt);
@@ -257,15 +265,21 @@ void Work::restore_below() {
     }
     const size_t asked = op.entries.size();
     if (asked == 0) return at_end ? answer(true) : go_on(&Work::restore_below);
-    carry_out(
-        at, std::move(op), [=, this, self = shared_from_this()](const wire::MetaReplyT& reply) {
-            if (is_failure(static_cast<Errc>(reply.errc)))
-                return done(refusal(reply, "restoring " + path));
-            count += reply.changes;
-            left_out += asked - reply.changes;
-            if (reply.changes < asked && why.empty()) why = reply.text;
-            at_end ? answer(true) : go_on(&Work::restore_below);
-        });
+    carry_out(at, op, [=, this, self = shared_from_this()](const wire::MetaReplyT& reply) {
+        if (is_failure(static_cast<Errc>(reply.errc)))
+            return done(refusal(reply, "restoring " + path));
+        const auto is_back = [this](const auto& one) {
+            return was_restored(one->entry, InodeId{one->ino});
+        };
+        const uint64_t restored =
+            reply.changes == asked
+                ? asked
+                : static_cast<uint64_t>(std::ranges::count_if(op.entries, is_back));
+        count += restored;
+        left_out += asked - restored;
+        if (restored < asked && why.empty()) why = reply.text;
+        at_end ? answer(true) : go_on(&Work::restore_below);
+    });
 }
 
 void Work::purge() {
@@ -353,12 +367,13 @@ void restore_trash_in(Office& at,
     work->scope = scope;
     work->cursor = kNewest;
     if (Status read = work->read_cursor(given); !read.is_ok()) return done(api_error(read));
-    if (const Json since = given.arguments["since"]; !since.is_null()) {
+    if (const Json since = given.arguments["since"]; !since.is_null() && work->since == 0) {
         LFS_OR_ANSWER(const Nanos span, parse_duration(since.text()));
         work->since = static_cast<uint64_t>(std::max<Nanos>(at.leader.cluster_time() - span, 1));
     }
+    work->keeps_since = work->since != 0 && at.leader.format().has(Feature::user_restore);
     work->prepares = given.arguments["prepare"].flag() && work->last == 0 && work->first_entry == 0;
-    const bool is_repeat = work->was_first_restored();
+    const bool is_repeat = work->was_restored(work->first_entry, work->first_inode);
     if (is_repeat) {
         work->count = 1;
         work->cursor = work->last = work->first_entry;
@@ -376,6 +391,14 @@ void restore_trash_in(Office& at,
                                ? std::nullopt
                                : scope.last_trashed(state, way[way.size() - 2].ino, names.back());
         if (older && to) way.back() = {older->ino, older};
+        if (const auto& found = way.back().entry;
+            found && work->first_entry != 0 && found->entry != work->first_entry) {
+            if (is_repeat) return work->answer(true);
+            return done(api_error(409,
+                                  "conflict",
+                                  work->path + " was deleted or purged during the restore",
+                                  "lumeofs trash list"));
+        }
         const bool is_file = !S_ISDIR(state.any_inode(way.back().ino).value_or(wire::AttrT()).mode);
         const ApiAnswer in_use = api_error(
             409,

@@ -144,8 +144,8 @@ class Machine:
 
     @contextmanager
     def in_use(self):
-        """Excuses an error only if this host has lost power, or if its gateway or a restore has
-        given up waiting for another one that has. Wrong data is never excused."""
+        """Excuses an error only if this host has lost power, or if its gateway has given up
+        waiting for another one that has. Wrong data is never excused."""
         failures, began = self.failures, time.monotonic()
         if not self.is_up:
             raise Interrupted
@@ -153,7 +153,6 @@ class Machine:
             yield
         except (OSError, http.client.HTTPException, AssertionError) as error:
             timed_out = ("ServiceUnavailable" in str(error)
-                         or "the mount gets no answer from the cluster" in str(error)
                          or isinstance(error, http.client.IncompleteRead))
             if self.failures != failures or (
                     timed_out and began < self.site.failed_at + FENCED_SECONDS):

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A restore from the trash whose requests all arrive twice, as after a lost reply.
+#include "common/admin/router.h"
+#include "tests/support/world/cluster.h"
 #include "tests/unit/snapshots/fixture.h"
 
 namespace lumeofs::client_test {
@@ -50,6 +52,48 @@ TEST_CASE("trash: a prepared restore can be repeated") {
     CHECK(t.b.get(restored) == Bytes{1});
     CHECK(!t.b.at("/top/dir/older"));
     CHECK(!t.b.at("/top/other/older"));
+}
+
+TEST_CASE("trash: a late repeat restores exactly what was prepared") {
+    SnapshotCluster t(1, 1);
+    REQUIRE(t.cluster.admin({"PUT", "/trash/time", {{"path", "/"}, {"keep", "1d"}}}).is_ok());
+    for (const char* path : {"/top/file", "/top/earlier", "/top/file"}) {
+        REQUIRE(t.a.put(path, {1}).is_ok());
+        t.cluster.run_for(2 * kMinute);
+        REQUIRE(t.a.remove(path).is_ok());
+        REQUIRE(t.a.sync_all().is_ok());
+    }
+    const auto prepared = [&](Json arguments) {
+        ApiRequest request{"POST", "/trash/restore", arguments.set("prepare", true)};
+        request.arguments.set("after", t.cluster.admin(request).json["next"]);
+        return request;
+    };
+    SUBCASE("a file that was deleted again stays deleted") {
+        const ApiRequest request = prepared({{"path", "/top/file"}});
+        REQUIRE(t.cluster.admin(request).is_ok());
+        REQUIRE(t.a.remove("/top/file").is_ok());
+        REQUIRE(t.a.sync_all().is_ok());
+        CHECK(t.cluster.admin(request).status == 409);
+        CHECK(!t.b.at("/top/file"));
+    }
+    SUBCASE("`since` counts from the first request") {
+        const ApiRequest request = prepared({{"path", "/top"}, {"since", "3m"}});
+        t.cluster.run_for(2 * kMinute);
+        CHECK(t.cluster.admin(request).json["done"].number() == 2);
+    }
+    for (const char* path : {"/top/file", "/top"}) {
+        SUBCASE(path) {  // both tries are in progress at once
+            const ApiRequest request = prepared({{"path", path}});
+            std::vector<ApiAnswer> answers;
+            t.cluster.servers().metad(0).loop->post([&] {
+                for (int i = 0; i < 2; ++i)
+                    t.cluster.leading().admin().answer(
+                        request, [&](const ApiAnswer& one) { answers.push_back(one); });
+            });
+            REQUIRE(t.cluster.run_until([&] { return answers.size() == 2; }, kMinute));
+            for (const ApiAnswer& answer : answers) CHECK(answer.json["done"].number() == 1);
+        }
+    }
 }
 
 }  // namespace lumeofs::client_test
