@@ -282,6 +282,9 @@ def store_states(release):
     cli("dev stop metad1")
     sh(f"cp -a {DATA_DIR} old")
     cli("dev start metad1")
+    until(lambda: query("node list"))
+    cli("dev stop metad1")  # the copy will reach this term too
+    cli("dev start metad1")
     # A new leader counts a chunkd as online before it has heard of its space.
     until(lambda: all(query(f"node show datanode-{n}")["total_bytes"] for n in (1, 2, 3)))
     cli("node maintenance datanode-3 --hours 5")
