@@ -70,7 +70,8 @@ struct ColdReplica {
     }
 
     sim::World world;
-    sim::SimLoop loop{world, 1, {}};
+    sim::ClockSkew skew;
+    sim::SimLoop loop{world, 1, skew};
     Prng random;
     sim::SimDisk disk;
     sim::SimSqliteVfs vfs{"cold", disk, 1};
