@@ -42,6 +42,7 @@ lumeo_cluster_test(sharing 40 tests/system/sharing/run --count 20 --kill-every 0
 lumeo_cluster_test(sharing_long 190 LONG system tests/system/sharing/run)
 lumeo_cluster_test(shipped 50 tests/system/shipped/run)
 lumeo_cluster_test(users 20 tests/system/users/run)
+lumeo_cluster_test(users_outage 60 LONG system tests/system/users/run restore_through_an_outage)
 lumeo_cluster_test(vip 50 tests/system/vip/run)
 lumeo_cluster_test(volumes 100 tests/system/volumes/run --rate 6 --only operation)
 lumeo_cluster_test(volumes_recovery 55 tests/system/volumes/run --rate 12 --only recovery)
