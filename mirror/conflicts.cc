@@ -14,8 +14,14 @@ public:
            const Changes& since,
            const Taken& taken,
            const std::set<Name>& pinned,
-           const std::function<InodeId(const Name&)>& find)
-        : lost_(lost), since_(since), taken_(taken), pinned_(pinned), find_(find) {
+           const std::function<InodeId(const Name&)>& find,
+           const std::set<InodeId>& failed_edits)
+        : lost_(lost),
+          since_(since),
+          taken_(taken),
+          pinned_(pinned),
+          find_(find),
+          outdated_(failed_edits) {
         for (const auto& [ino, copy] : taken.copies) placed_.insert(ino);
     }
 
@@ -25,6 +31,12 @@ public:
         find_displaced();
         for (std::vector<Item>* some : {&removals_, &makes_, &moves_})
             std::erase_if(*some, [this](const Item& one) { return is_taken(one.ino, one.at); });
+        std::set<InodeId> edits = lost_.edited;
+        std::erase_if(edits, [this](InodeId ino) {
+            return lost_.made.contains(ino) || is_taken(ino, {}) || outdated_.contains(ino);
+        });
+        edit_before_naming(moves_, edits);
+        edit_before_naming(makes_, edits);
         for (const Item& item : removals_) {
             if (!item.is_directory) remove(item);
         }
@@ -33,9 +45,7 @@ public:
         for (const Item& item : makes_) {
             if (!item.is_directory) give_name(item);
         }
-        for (InodeId ino : lost_.edited) {
-            if (!lost_.made.contains(ino) && !is_taken(ino, {})) edit(ino);
-        }
+        for (InodeId ino : edits) edit(ino);
         remove_directories(true);
         return std::move(items_);
     }
@@ -55,6 +65,7 @@ private:
         if (lost_.made.contains(dir) ? !placed_.contains(dir) : since_.gone.contains(dir))
             return "its directory is not there";
         if (since_.gone.contains(item.ino)) return "it was removed there";
+        if (outdated_.contains(item.ino)) return "the change to the file itself is in conflict";
         return at(item.at) ? "another file has that name there" : nullptr;
     }
     void note(Item item, const char* conflict) {
@@ -124,7 +135,8 @@ private:
     }
 
     bool can_leave(const Item& move) const {
-        return at(move.now) == move.ino && !pinned_.contains(move.from);
+        return at(move.now) == move.ino && !pinned_.contains(move.from) &&
+               !outdated_.contains(move.ino);
     }
 
     // Moves that wait only for each other's names.
@@ -176,6 +188,17 @@ private:
                                            : nullptr);
     }
 
+    // Programs publish a finished file by renaming or linking it. Other contents must not appear
+    // under that name, or replace the file that has it.
+    void edit_before_naming(const std::vector<Item>& namings, std::set<InodeId>& edits) {
+        for (const Item& naming : namings) {
+            if (naming.is_directory || edits.erase(naming.ino) == 0) continue;
+            edit(naming.ino);
+            items_.back().precedes_naming = true;
+            if (!items_.back().conflict.empty()) outdated_.insert(naming.ino);
+        }
+    }
+
     // The deepest first. One that keeps a name keeps all above it. Those that can go before the
     // moves do: their names may be given again.
     void remove_directories(bool after_moves) {
@@ -219,6 +242,7 @@ private:
     const Taken& taken_;
     const std::set<Name>& pinned_;  // they stay as they are
     const std::function<InodeId(const Name&)>& find_;
+    std::set<InodeId> outdated_;  // files that do not get their edit
     std::vector<Item> removals_, makes_, moves_, items_;
     std::map<Name, InodeId> planned_;
     std::set<InodeId> placed_;
@@ -247,7 +271,8 @@ void Changes::add(const wire::MirrorPageT& page) {
 std::vector<Item> weigh(const Changes& lost,
                         const Changes& since,
                         const Taken& taken,
-                        const std::function<InodeId(const Name&)>& find) {
+                        const std::function<InodeId(const Name&)>& find,
+                        const std::set<InodeId>& failed_edits) {
     // A name that both sites have is not freed in vain, nor taken from a file that was changed.
     std::set<Name> pinned;
     for (const auto& [name, ino] : lost.added) {
@@ -260,7 +285,8 @@ std::vector<Item> weigh(const Changes& lost,
         return is_new ? at->second = find(name) : at->second;
     };
     for (;;) {
-        std::vector<Item> items = Scales(lost, since, taken, pinned, find_once).weigh();
+        std::vector<Item> items =
+            Scales(lost, since, taken, pinned, find_once, failed_edits).weigh();
         std::map<Name, Name> freed;  // and the name that is given instead
         for (const Item& item : items) {
             if (item.conflict.empty() && item.kind == Item::move) freed[item.from] = item.at;
@@ -274,6 +300,28 @@ std::vector<Item> weigh(const Changes& lost,
         }
         if (pinned.size() == before) return items;
     }
+}
+
+std::vector<Item> join_replacements(std::vector<Item> items) {
+    std::set<Name> targets;
+    for (const Item& item : items) {
+        if (item.kind == Item::move && !item.is_directory) targets.insert(item.at);
+    }
+    std::map<Name, Item> removals;
+    std::vector<Item> joined;
+    for (Item& item : items) {
+        if (item.kind == Item::remove && !item.is_directory && item.conflict.empty() &&
+            targets.contains(item.at)) {
+            item.follows_move = true;
+            removals.emplace(item.at, item);
+            continue;
+        }
+        joined.push_back(item);
+        if (item.kind != Item::move || !removals.contains(item.at)) continue;
+        joined.back().replaces = removals.at(item.at).ino;
+        joined.push_back(removals.at(item.at));
+    }
+    return joined;
 }
 
 }  // namespace lumeofs::mirror

@@ -41,6 +41,9 @@ struct Item {
     // Moves that form a cycle are exchanges, each of which displaces the next inode of the cycle.
     Name now = {};  // of a move: where the inode is at its turn. For the last one, that is `at`
     InodeId displaces = {};
+    bool precedes_naming = false;  // an edit without which its file gets no new name
+    InodeId replaces = {};         // of a move: the file that loses `at` in the same rename
+    bool follows_move = false;     // that file's removal, which only reports the outcome
 };
 
 // Changes that the serving site has got already. They are not weighed again, whatever came since.
@@ -50,10 +53,15 @@ struct Taken {
 };
 
 // In the order in which they are to be done. `find`: the inode that has this name at the serving
-// site, a copy by the number of its original; 0: none has.
+// site, a copy by the number of its original; 0: none has. `failed_edits`: files whose edit was
+// tried and is left out. Edits that precede a naming come first; if one fails, weigh again.
 std::vector<Item> weigh(const Changes& lost,
                         const Changes& since,
                         const Taken& taken,
-                        const std::function<InodeId(const Name&)>& find);
+                        const std::function<InodeId(const Name&)>& find,
+                        const std::set<InodeId>& failed_edits = {});
+
+// Makes one rename of a file's removal and the move to its name, so that both fail together.
+std::vector<Item> join_replacements(std::vector<Item> items);
 
 }  // namespace lumeofs::mirror

@@ -37,6 +37,7 @@ public:
     Status read_serving(uint64_t common);
     Status open_ledger(const wire::MirrorCut& last, bool to_write);
     Status find_alike();
+    Status check_earlier_edits();
     Result<std::vector<Item>> weigh_lost(bool against_serving);
     std::string path_of(const Name& name);
     std::string path_of(InodeId ino);
@@ -45,13 +46,15 @@ public:
     Status lay_aside(const Item& item, const std::string& path);
 
     Changes lost, since;
-    size_t earlier = 0;  // changes that the serving site has got before this run
+    std::set<InodeId> failed_edits;  // or a user has overwritten them since
+    size_t earlier = 0;              // changes that the serving site has got before this run
 
 private:
     Result<Attr> attr(Site& site, InodeId ino) {
         return line_.call<Attr>(site, &Vfs::getattr, ino, client::HandleId{});
     }
     InodeId there(InodeId ino) const { return ledger_.copy_of(ino); }
+    bool has_edit(InodeId ino) const { return ledger_.taken().items.contains({ino, {}}); }
     Result<InodeId> find(const Name& name);
     Result<InodeId> aside_directory(InodeId above, const std::string& name, bool makes);
     Status check_unchanged(InodeId ino);
@@ -183,23 +186,39 @@ Status Meeting::find_alike() {
     return {};
 }
 
+// An earlier run may have edited a file, and stopped before it changed the file's names.
+Status Meeting::check_earlier_edits() {
+    for (const auto& [name, ino] : lost.added) {
+        if (!has_edit(ino) || lost.directories.contains(ino)) continue;
+        const Status status = check_unchanged(ino);
+        if (status.code() == Errc::timedout) return status;
+        if (status.is_ok()) {
+            since.edited.erase(ino);
+        } else {
+            failed_edits.insert(ino);
+        }
+    }
+    return {};
+}
+
 Result<std::vector<Item>> Meeting::weigh_lost(bool against_serving) {
     for (const auto& [name, ino] : lost.removed) last_names_[ino] = name;
     Status trouble;
-    std::vector<Item> items = weigh(lost, since, ledger_.taken(), [&](const Name& name) {
+    const auto holder_of = [&](const Name& name) {
         if (!against_serving)
             return lost.removed.contains(name) ? lost.removed.at(name) : InodeId{};
         const Result<InodeId> found = trouble.is_ok() ? find(name) : trouble;
         trouble = found.status();
         return found ? ledger_.original_of(*found) : InodeId{};
-    });
+    };
+    std::vector<Item> items = weigh(lost, since, ledger_.taken(), holder_of, failed_edits);
     LFS_TRY(trouble);
     for (Item& item : items) {
         if (item.kind == Item::edit && !item.conflict.empty() && ledger_.was_begun(item))
             item.conflict += ", possibly by an interrupted run that left it incomplete";
         LFS_TRY(judge_attempt(item));
     }
-    return items;
+    return join_replacements(std::move(items));
 }
 
 Status Meeting::note_attempt(const Item& item) {
@@ -235,12 +254,14 @@ std::string Meeting::path_of(InodeId ino) {
 
 // Programs go on at the serving site, so this is asked again at the last moment.
 Status Meeting::check_unchanged(InodeId ino) {
-    if (incomplete_.contains(ino)) return {};  // the replacement checks it
+    if (incomplete_.contains(ino) && !has_edit(ino)) return {};  // the replacement checks it
     LFS_ASSIGN(const Attr now, attr(serving_, ino));
-    LFS_ASSIGN(const Attr then, line_.wait<Attr>([&](auto done) {
+    const auto in_snapshot = [&](auto done) {
         const InodeId number = serving_.meta().views.number({common_, ino, {}});
         serving_.vfs().getattr({}, number, 0, done);
-    }));
+    };
+    LFS_ASSIGN(const Attr then,
+               has_edit(ino) ? attr(replaced_, ino) : line_.wait<Attr>(in_snapshot));
     const bool is_same = S_ISDIR(now.mode) || (now.size == then.size && now.mtime == then.mtime);
     return is_same ? Status() : Status(Errc::conflict, "it was changed there just now");
 }
@@ -253,12 +274,17 @@ Status Meeting::check_has(const Name& name, InodeId ino) {
 Status Meeting::move(const Item& item) {
     LFS_TRY(check_has(item.now, item.ino));
     if (item.now == item.at) return {};
+    if (item.replaces) {
+        if (has_edit(item.ino)) LFS_TRY(check_unchanged(item.ino));
+        LFS_TRY(check_has(item.at, item.replaces));
+        LFS_TRY(check_unchanged(item.replaces));
+    }
     if (item.displaces) {
         LFS_TRY(check_has(item.at, item.displaces));
         LFS_TRY(ledger_.note_begun(item));
     }
     LFS_TRY(note_attempt(item));
-    const uint32_t flags = item.displaces ? RENAME_EXCHANGE : RENAME_NOREPLACE;
+    const uint32_t flags = item.displaces ? RENAME_EXCHANGE : item.replaces ? 0 : RENAME_NOREPLACE;
     return line_.call(serving_,
                       &Vfs::rename,
                       item.now.dir,
@@ -312,8 +338,15 @@ Status Meeting::put_back(const Name& name) {
 
 Status Meeting::carry_out(Item& item) {
     if (!item.conflict.empty()) return {};
+    if (item.follows_move) {
+        if (!ledger_.taken().items.contains({item.ino, item.at}))
+            item.conflict = "its replacement is in conflict";
+        return {};
+    }
     InodeId copy;
     const Status status = change(item, &copy);
+    if (status.is_ok() && item.replaces)
+        LFS_TRY(ledger_.note_taken({Item::remove, item.replaces, false, item.at}, {}));
     if (status.is_ok()) return ledger_.note_taken(item, copy);
     item.conflict = words_of(status);
     if (status.code() == Errc::timedout) return status;
@@ -334,33 +367,45 @@ Status Meeting::lay_aside(const Item& item, const std::string& path) {
     return made.code() == Errc::exist ? Status() : made;
 }
 
+// Returns whether the item is in conflict.
+Result<bool> settle_item(
+    Meeting& meeting, Reunion what, Item& item, const std::string& aside, const Say& say) {
+    const std::string path =
+        item.kind == Item::edit ? meeting.path_of(item.ino) : meeting.path_of(item.at);
+    if (what == Reunion::apply) LFS_TRY(meeting.carry_out(item).with_context(path));
+    std::string text = fmt::format("{} {}", kVerbs[item.kind], path);
+    if (item.kind == Item::move) text += " from " + meeting.path_of(item.from);
+    const bool is_conflict = what != Reunion::lost && !item.conflict.empty();
+    if (is_conflict) text += ": " + item.conflict;
+    Status laid;
+    if (is_conflict && what == Reunion::apply && item.kind != Item::remove && !item.is_directory) {
+        laid = meeting.lay_aside(item, aside + path);
+        text += laid.is_ok() ? "; see " + aside + path : "; no copy was saved: " + words_of(laid);
+    }
+    const char* verdict = what == Reunion::lost    ? ""
+                          : is_conflict            ? "CONFLICT "
+                          : what == Reunion::apply ? "taken    "
+                                                   : "clean    ";
+    if (!say(verdict + tame(text)))
+        return Status(Errc::intr, "interrupted: it is safe to run this again");
+    if (laid.code() != Errc::io) LFS_TRY(laid.with_context(aside + path));
+    return is_conflict;
+}
+
 Status tell_items(Meeting& meeting, Reunion what, const wire::MirrorCut& common, const Say& say) {
     LFS_ASSIGN(std::vector<Item> items, meeting.weigh_lost(what != Reunion::lost));
     const std::string aside = fmt::format("/{}/{}", kAside, common.number());
     uint64_t count = 0, conflicts = 0;
-    for (Item& item : items) {
-        const std::string path =
-            item.kind == Item::edit ? meeting.path_of(item.ino) : meeting.path_of(item.at);
-        if (what == Reunion::apply) LFS_TRY(meeting.carry_out(item).with_context(path));
-        std::string text = fmt::format("{} {}", kVerbs[item.kind], path);
-        if (item.kind == Item::move) text += " from " + meeting.path_of(item.from);
-        const bool is_conflict = what != Reunion::lost && !item.conflict.empty();
-        if (is_conflict) text += ": " + item.conflict;
-        Status laid;
-        if (is_conflict && what == Reunion::apply && item.kind != Item::remove &&
-            !item.is_directory) {
-            laid = meeting.lay_aside(item, aside + path);
-            text +=
-                laid.is_ok() ? "; see " + aside + path : "; no copy was saved: " + words_of(laid);
+    for (const bool early_edits : {true, false}) {
+        if (conflicts != 0) {
+            LFS_ASSIGN(items, meeting.weigh_lost(true));
         }
-        const char* verdict = what == Reunion::lost    ? ""
-                              : is_conflict            ? "CONFLICT "
-                              : what == Reunion::apply ? "taken    "
-                                                       : "clean    ";
-        if (!say(verdict + tame(text)))
-            return Status(Errc::intr, "interrupted: it is safe to run this again");
-        if (laid.code() != Errc::io) LFS_TRY(laid.with_context(aside + path));
-        ++count, conflicts += is_conflict ? 1 : 0;
+        for (Item& item : items) {
+            if (item.precedes_naming != early_edits) continue;
+            LFS_ASSIGN(const bool is_conflict, settle_item(meeting, what, item, aside, say));
+            ++count, conflicts += is_conflict ? 1 : 0;
+            if (is_conflict && early_edits) meeting.failed_edits.insert(item.ino);
+        }
     }
     const std::string earlier =
         meeting.earlier == 0 ? "" : fmt::format("; {} there already", meeting.earlier);
@@ -401,6 +446,7 @@ Status reunite(Line& line, Reunion what, const Say& say) {
         LFS_TRY(meeting.read_serving(serving.common.snapshot()));
         LFS_TRY(meeting.open_ledger(replaced.pending, what == Reunion::apply));
         LFS_TRY(meeting.find_alike());
+        LFS_TRY(meeting.check_earlier_edits());
     }
     LFS_TRY(tell_items(meeting, what, replaced.common, say));
     const ClusterFormat format{(is_home ? home : away).format};

@@ -15,14 +15,19 @@ struct Split {
     std::string weighed() {
         constexpr const char* kKinds[] = {"remove", "make", "move", "link", "edit"};
         std::vector<std::string> words;
-        for (const Item& item :
-             weigh(lost, since, taken, [this](const Name& name) { return there[name]; }))
+        for (const Item& item : weigh(
+                 lost,
+                 since,
+                 taken,
+                 [this](const Name& name) { return there[name]; },
+                 failed_edits))
             words.push_back(fmt::format(
                 "{} {}{}", kKinds[item.kind], item.ino.value, item.conflict.empty() ? "" : "!"));
         return fmt::format("{}", fmt::join(words, ", "));
     }
     Changes lost, since;
     Taken taken;
+    std::set<InodeId> failed_edits;
     const Name one{kDir, "one"}, two{kDir, "two"}, three{kDir, "three"};
     std::map<Name, InodeId> there = {{one, kOne}, {two, kTwo}};
 };
@@ -78,6 +83,40 @@ TEST_CASE_FIXTURE(Split, "conflicts: a name that both sites have does not vanish
     CHECK(weighed() == "remove 4, move 5");
     there.erase(two);
     CHECK(weighed() == "remove 4!, move 5!");
+}
+
+TEST_CASE_FIXTURE(Split, "conflicts: a rewritten file gets a name only with its contents") {
+    lost.edited = {kTwo};
+    std::string clean, blocked;
+    SUBCASE("renamed over another") {
+        lost.removed = {{one, kOne}, {two, kTwo}};
+        lost.added = {{one, kTwo}};
+        clean = "remove 4, move 5", blocked = "remove 4!, move 5!";
+    }
+    SUBCASE("renamed to a free name") {
+        lost.removed = {{two, kTwo}};
+        lost.added = {{three, kTwo}};
+        clean = "move 5", blocked = "move 5!";
+    }
+    SUBCASE("linked in place of another") {
+        lost.removed = {{one, kOne}};
+        lost.added = {{one, kTwo}};
+        clean = "remove 4, link 5", blocked = "remove 4!, link 5!";
+    }
+    SUBCASE("exchanged") {
+        lost.removed = {{one, kOne}, {two, kTwo}};
+        lost.added = {{one, kTwo}, {two, kOne}};
+        clean = "move 4, move 5", blocked = "move 5!, move 4!";
+    }
+    CHECK(weighed() == "edit 5, " + clean);
+    failed_edits = {kTwo};
+    CHECK(weighed() == blocked);
+    failed_edits = {};
+    since.edited = {kTwo};
+    CHECK(weighed() == "edit 5!, " + blocked);
+    since.edited = {};
+    taken.items = {{kTwo, {}}};  // an earlier run has made that change
+    CHECK(weighed() == clean);
 }
 
 TEST_CASE_FIXTURE(Split, "conflicts: a directory is made where another one was") {

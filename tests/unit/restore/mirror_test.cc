@@ -282,6 +282,29 @@ TEST_CASE("mirror: a merge takes over swapped and rotated names, also if it is i
     for (const char* name : {"a", "b", "p", "q", "r", "s"}) CHECK(b.has(name, *a.get(name)));
 }
 
+TEST_CASE("mirror: a repeated merge renames a rewritten file only if it still has its contents") {
+    SitePair sites;
+    MirroredSite &a = sites.a, &b = sites.b;
+    a.put("tmp", {1});
+    sites.catch_up(b);
+    a.put("tmp", {2, 2});
+    REQUIRE(a.user.rename(kRootInode, "tmp", kRootInode, "file").is_ok());
+    sites.split();
+    const auto stop = [](const std::string&) { return false; };
+    REQUIRE(mirror::reunite(sites.line, mirror::Reunion::apply, stop).code() == Errc::intr);
+    CHECK(b.has("file", pattern(1, 50'000)));
+    SUBCASE("untouched") {
+        CHECK(sites.reunite(mirror::Reunion::apply).find(" 0 in conflict") != std::string::npos);
+        CHECK(b.has("file", {2, 2}));
+    }
+    SUBCASE("overwritten by a user") {
+        b.put("tmp", {3, 3, 3});
+        CHECK(sites.reunite(mirror::Reunion::apply).find(" 2 in conflict") != std::string::npos);
+        CHECK(b.has("file", pattern(1, 50'000)));
+        CHECK(b.has("tmp", {3, 3, 3}));
+    }
+}
+
 TEST_CASE("mirror: an unreadable file does not fill the log") {
     SitePair sites;
     MirroredSite& a = sites.a;
