@@ -204,31 +204,39 @@ void follow_own_change(Session& s, const Place& place) {
     for (InodeId directory : directories) s.moved_directories()->lead_soon(directory);
 }
 
-// `unlisted`: the directory, if KnownNodes does not have its name.
-void remove_directory_at(Session& s, const RequestPtr& r, const Place& place, InodeId unlisted) {
-    const InodeId parent = s.known_nodes().inode_of(place.parent);
-    s.vfs().rmdir(r->caller(), parent, place.name, [=, &s](const Status& status) {
-        if (status.is_ok()) {
-            if (unlisted) s.known_nodes().generations().retire(unlisted);
-            s.known_nodes().retire(place);
-            follow_own_change(s, place);
-        }
-        r->error(status);
-    });
+// After a client's crash, the kernel may remove a directory by a name that KnownNodes lacks.
+// Calls `then` with that directory, or with 0.
+template <typename Then>
+void find_unlisted(Session& s, const RequestPtr& r, const Place& place, Then then) {
+    const KnownNodes& known = s.known_nodes();
+    if (known.at(place) || !known.stood_in_at(place).empty()) return then(InodeId{});
+    s.vfs().lookup(r->caller(),
+                   known.inode_of(place.parent),
+                   place.name,
+                   [=](const Result<client::Attr>& found) {
+                       if (!found && found.code() != Errc::noent) return r->error(found.status());
+                       then(found && S_ISDIR(found->mode) ? found->ino : InodeId{});
+                   });
+}
+
+void note_removal(KnownNodes& known, const Place& place, InodeId unlisted) {
+    if (unlisted) known.generations().retire(unlisted);
+    known.retire(place);
 }
 
 void remove_directory(fuse_req_t req, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
     const Place place{s.node(parent), name};
     s.run_change(req, "rmdir", {parent}, [=, &s](const RequestPtr& r) {
-        const KnownNodes& known = s.known_nodes();
-        if (known.at(place) || !known.stood_in_at(place).empty())
-            return remove_directory_at(s, r, place, {});
-        // The kernel has the name from a client that has crashed since.
-        s.vfs().lookup(
-            r->caller(), s.inode(parent), place.name, [=, &s](const Result<client::Attr>& found) {
-                found ? remove_directory_at(s, r, place, found->ino) : r->error(found.status());
+        find_unlisted(s, r, place, [=, &s](InodeId unlisted) {
+            s.vfs().rmdir(r->caller(), s.inode(parent), place.name, [=, &s](const Status& status) {
+                if (status.is_ok()) {
+                    note_removal(s.known_nodes(), place, unlisted);
+                    follow_own_change(s, place);
+                }
+                r->error(status);
             });
+        });
     });
 }
 
@@ -254,18 +262,27 @@ void rename_entry(fuse_req_t req,
     MovedDirectories* moved = s.moved_directories();
     const bool replayed = moved && moved->walk_by(fuse_req_ctx(req)->pid);
     s.run_change(req, "rename", {parent, new_parent}, [=, &s](RequestPtr r) {
-        const auto answer = [=, &s](const Status& status) {
-            const bool exchange = (flags & RENAME_EXCHANGE) != 0;
+        const bool exchange = (flags & RENAME_EXCHANGE) != 0;
+        const auto answer = [=, &s](InodeId unlisted, const Status& status) {
+            KnownNodes& known = s.known_nodes();
             if (status.is_ok() && !exchange && !replayed &&
-                s.known_nodes().at(to) != s.known_nodes().at(from))
-                s.known_nodes().retire(to);
+                (unlisted || known.at(to) != known.at(from)))
+                note_removal(known, to, unlisted);
             note_rename(s, status.code(), from, to, exchange);
             r->error(status);
         };
         s.second_tries().succeeded(r->caller().pid);
-        if (replayed) return answer(replay(s.known_nodes(), walk_of(*r), from));
-        s.vfs().rename(
-            r->caller(), s.inode(parent), from.name, s.inode(new_parent), to.name, flags, answer);
+        if (replayed) return answer({}, replay(s.known_nodes(), walk_of(*r), from));
+        const auto send = [=, &s](InodeId unlisted) {
+            s.vfs().rename(r->caller(),
+                           s.inode(parent),
+                           from.name,
+                           s.inode(new_parent),
+                           to.name,
+                           flags,
+                           std::bind_front(answer, unlisted));
+        };
+        s.follows_crash() && flags == 0 ? find_unlisted(s, r, to, send) : send({});
     });
 }
 

@@ -68,6 +68,7 @@ public:
     void abort();  // the connection; thread-safe
     void restore(wire::SavedMountT& state);
     dev_t device() const { return device_; }
+    bool follows_crash() const { return follows_crash_; }
 
     // Serves until the file system is unmounted, or stop() is called (from another thread).
     // `usable` is called once programs may come. Requires: not called on the loop.
@@ -229,7 +230,7 @@ private:
     std::unique_ptr<RequestJournal> journal_;  // with a ledger, unless the kernel resends requests
     std::optional<ThreadInspector> inspector_{std::in_place, loop_};
     Nanos alive_at_ = 0;  // of a crashed predecessor
-    bool is_successor_ = false;
+    bool is_successor_ = false, follows_crash_ = false;
     bool serving_ = false;
     bool root_is_gone_ = false;
     std::unique_ptr<Telling> telling_;

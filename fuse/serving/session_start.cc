@@ -200,6 +200,7 @@ void Session::restore(wire::SavedMountT& state) {
     is_successor_ = true;
     alive_at_ = state.client->alive_at_ns;
     upgrade_.inherit(state);
+    follows_crash_ = !state.nodes;
     if (state.nodes) known_nodes_.restore(*state.nodes);
     for (const auto& one : state.generations)
         known_nodes_.generations().inherit(InodeId{one->ino}, one->generation);

@@ -3,10 +3,13 @@
 // by creating a file in the directory MARKS, which is a macro:
 //   exit, fault    the main thread ends or gets SIGSEGV, and another one reads as late as it can
 //   old, both      the old client of an upgrade dies before it answers the command, or each does
+//   node-N         it dies after it has answered a lookup with inode N
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <linux/fuse.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -69,10 +72,20 @@ ssize_t readv(int fd, const struct iovec* parts, int count) {
     return kill(getpid(), SIGKILL);
 }
 
+static int takes_node_mark(const struct iovec* reply) {
+    if (reply->iov_len != sizeof(struct fuse_entry_out)) return 0;
+    const struct fuse_entry_out* entry = reply->iov_base;
+    char mark[sizeof MARKS + 32];
+    snprintf(mark, sizeof mark, MARKS "/node-%llu", (unsigned long long)entry->attr.ino);
+    return unlink(mark) == 0;
+}
+
 ssize_t writev(int fd, const struct iovec* parts, int count) {
     if (count == 2 && memmem(parts[1].iov_base, parts[1].iov_len, "pause_ms", 8) &&
         (exists(MARKS "/both") || (has_handed_over && exists(MARKS "/old"))))
         kill(getpid(), SIGKILL);
     ssize_t (*next)(int, const struct iovec*, int) = dlsym(RTLD_NEXT, "writev");
-    return next(fd, parts, count);
+    const ssize_t sent = next(fd, parts, count);
+    if (sent > 0 && count == 2 && takes_node_mark(&parts[1])) kill(getpid(), SIGKILL);
+    return sent;
 }

@@ -10,6 +10,7 @@ import os
 import re
 import signal
 import threading
+import time
 from pathlib import Path
 
 import pytest
@@ -134,6 +135,25 @@ def test_a_request_that_a_dying_client_reads_is_answered(mount, crash_points, ke
     while mark.exists():
         result_of(client, await_earlier_requests, client)
     client.await_log("and is restarted")
+
+
+@pytest.mark.parametrize("kernel", ["running", "6.1"])
+def test_a_directory_replaced_across_a_crash_can_be_restored(mount, crash_points, kernel):
+    client = mount(kernel, preload=crash_points)
+    lumeofs, target = f"{BUILD}/bin/lumeofs", client.path / "target"
+    sh(f"cd {client.path}; {lumeofs} trash time . 1h; mkdir source target; {lumeofs} sync .")
+    held = os.open(target, os.O_PATH)
+    try:
+        mark = crash_points.with_name(f"node-{os.fstat(held).st_ino}")
+        mark.touch()
+        time.sleep(0.1)  # Linux 6.1 looks the target up only once its 50 ms have passed
+        result_of(client, os.rename, client.path / "source", target)
+        assert not mark.exists()
+        sh(f"""cd {client.path}; mv target source; {lumeofs} sync .; {lumeofs} trash restore target
+               touch target/file""")
+        assert os.listdir(target) == ["file"]
+    finally:
+        os.close(held)
 
 
 @pytest.mark.parametrize("kernel", ["running", "6.1"])
