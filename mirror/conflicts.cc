@@ -97,8 +97,10 @@ private:
                 item.kind = Item::move, item.now = item.from = old.mapped();
             (item.kind == Item::move ? moves_ : makes_).push_back(item);
         }
-        for (const auto& [ino, name] : old_names)
+        for (const auto& [ino, name] : old_names) {
             removals_.push_back({Item::remove, ino, lost_.directories.contains(ino), name});
+            if (lost_.directories.contains(ino)) removed_directories_[ino] = name;
+        }
     }
 
     // An earlier run may have stopped inside a cycle, and left an inode at the cycle's first name.
@@ -115,11 +117,21 @@ private:
         }
     }
 
+    // A directory that keeps its name for lack of a replacement also keeps its contents.
+    bool stays(Name name) const {
+        while (!pinned_.contains(name)) {
+            const auto above = removed_directories_.find(name.dir);
+            if (above == removed_directories_.end()) return false;
+            name = above->second;
+        }
+        return true;
+    }
+
     void remove(const Item& item) {
         if (at(item.at) == item.ino) {
             note(item,
                  since_.edited.contains(item.ino) ? "it was changed there"
-                 : pinned_.contains(item.at)      ? kPinned
+                 : stays(item.at)                 ? kPinned
                                                   : nullptr);
         } else if (!since_.gone.contains(item.ino)) {
             note(item, "it has another name there");
@@ -245,6 +257,7 @@ private:
     std::set<InodeId> outdated_;  // files that do not get their edit
     std::vector<Item> removals_, makes_, moves_, items_;
     std::map<Name, InodeId> planned_;
+    std::map<InodeId, Name> removed_directories_;
     std::set<InodeId> placed_;
 };
 
@@ -303,21 +316,24 @@ std::vector<Item> weigh(const Changes& lost,
 }
 
 std::vector<Item> join_replacements(std::vector<Item> items) {
+    const auto names_a_file = [](const Item& item) {
+        return item.kind != Item::remove && item.kind != Item::edit && !item.is_directory;
+    };
     std::set<Name> targets;
     for (const Item& item : items) {
-        if (item.kind == Item::move && !item.is_directory) targets.insert(item.at);
+        if (names_a_file(item)) targets.insert(item.at);
     }
     std::map<Name, Item> removals;
     std::vector<Item> joined;
     for (Item& item : items) {
         if (item.kind == Item::remove && !item.is_directory && item.conflict.empty() &&
             targets.contains(item.at)) {
-            item.follows_move = true;
+            item.is_replaced = true;
             removals.emplace(item.at, item);
             continue;
         }
         joined.push_back(item);
-        if (item.kind != Item::move || !removals.contains(item.at)) continue;
+        if (!names_a_file(item) || !removals.contains(item.at)) continue;
         joined.back().replaces = removals.at(item.at).ino;
         joined.push_back(removals.at(item.at));
     }

@@ -42,8 +42,8 @@ struct Item {
     Name now = {};  // of a move: where the inode is at its turn. For the last one, that is `at`
     InodeId displaces = {};
     bool precedes_naming = false;  // an edit without which its file gets no new name
-    InodeId replaces = {};         // of a move: the file that loses `at` in the same rename
-    bool follows_move = false;     // that file's removal, which only reports the outcome
+    InodeId replaces = {};         // the file that loses `at` in the same rename
+    bool is_replaced = false;      // that file's removal, which only reports the outcome
 };
 
 // Changes that the serving site has got already. They are not weighed again, whatever came since.
@@ -61,7 +61,7 @@ std::vector<Item> weigh(const Changes& lost,
                         const std::function<InodeId(const Name&)>& find,
                         const std::set<InodeId>& failed_edits = {});
 
-// Makes one rename of a file's removal and the move to its name, so that both fail together.
+// Joins a file's removal to the item that gives its name to another file, so that both fail together.
 std::vector<Item> join_replacements(std::vector<Item> items);
 
 }  // namespace lumeofs::mirror

@@ -56,7 +56,8 @@ void Ledger::take(char state, InodeId ino, InodeId copy, const Name& at) {
         attempts_[{ino, name}] = version;
         return;
     }
-    (state == 'b' ? begun_ : state == 'p' ? put_back_ : taken_.items).emplace(ino, at);
+    // Release 0.2.0 also wrote 'p', and only for items that it had taken.
+    (state == 'b' ? begun_ : taken_.items).emplace(ino, at);
     if (copy) taken_.copies[ino] = copy, originals_[copy] = ino;
 }
 

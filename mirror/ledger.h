@@ -25,7 +25,6 @@ public:
     Status open(InodeId dir, const std::string& name, bool to_write);
     Status note_begun(const Item& item) { return note('b', item, {}); }
     Status note_taken(const Item& item, InodeId copy) { return note('t', item, copy); }
-    Status note_put_back(const Item& item) { return note('p', item, {}); }
     Status note_attempt(const Item& item, uint64_t version);
     Status withdraw_attempt(const Item& item) {
         return attempted_at(item) != 0 ? note_attempt(item, 0) : Status();
@@ -34,7 +33,6 @@ public:
     uint64_t attempted_at(const Item& item) const;  // the version; 0: there is no attempt
     const Taken& taken() const { return taken_; }
     bool was_begun(const Item& item) const { return begun_.contains({item.ino, item.at}); }
-    bool was_put_back(const Item& item) const { return put_back_.contains({item.ino, item.at}); }
     InodeId copy_of(InodeId ino) const;  // itself, if there is none
     InodeId original_of(InodeId ino) const;
 
@@ -48,7 +46,7 @@ private:
     bool writes_ = false;
     Taken taken_;
     std::map<InodeId, InodeId> originals_;
-    std::set<std::pair<InodeId, Name>> begun_, put_back_;
+    std::set<std::pair<InodeId, Name>> begun_;
     std::map<std::pair<InodeId, Name>, uint64_t> attempts_;
 };
 

@@ -66,7 +66,8 @@ private:
     Status judge_attempt(Item& item);
     Status move(const Item& item);
     Status change(const Item& item, InodeId* copy);
-    Status put_back(const Name& name);
+    Status rename_over(const Item& item, const Name& from);
+    Status stage_and_replace(const Item& item, InodeId* copy);
     Status take_if_alike(const Item& item, InodeId found);
 
     Line& line_;
@@ -74,6 +75,7 @@ private:
     FileCopy copy_{line_, replaced_, serving_};
     Ledger ledger_{line_, serving_};
     bool applies_ = false;
+    std::string staging_prefix_;
     std::map<InodeId, Name> last_names_;
     std::set<InodeId> incomplete_;  // an interrupted run has replaced a part of them
     uint64_t common_ = 0;           // the snapshot, at the serving site
@@ -119,6 +121,7 @@ Result<InodeId> Meeting::aside_directory(InodeId above, const std::string& name,
 // It belongs to the last state of the replaced site, which may serve and be replaced once more.
 Status Meeting::open_ledger(const wire::MirrorCut& last, bool to_write) {
     applies_ = to_write;
+    staging_prefix_ = fmt::format(".lumeofs-merge-{}-", last.taken_ns());
     const std::string name = fmt::format("taken-{}", last.taken_ns());
     const Result<InodeId> dir = aside_directory(kRootInode, kAside, to_write);
     if (dir.code() == Errc::noent) return {};
@@ -271,20 +274,42 @@ Status Meeting::check_has(const Name& name, InodeId ino) {
     return found.ino == ino ? Status() : Status(Errc::conflict, "it was replaced there just now");
 }
 
+Status Meeting::rename_over(const Item& item, const Name& from) {
+    if (has_edit(item.ino)) LFS_TRY(check_unchanged(item.ino));
+    LFS_TRY(note_attempt(item));
+    LFS_TRY(check_has(item.at, item.replaces));
+    LFS_TRY(check_unchanged(item.replaces));
+    return line_.call(serving_, &Vfs::rename, from.dir, from.name, item.at.dir, item.at.name, 0u);
+}
+
+// A new file or link gets a temporary name first, which an interrupted run may have left.
+Status Meeting::stage_and_replace(const Item& item, InodeId* copy) {
+    const Name staged{item.at.dir, staging_prefix_ + item.ino.to_string()};
+    const auto unstage = [&] {
+        return line_.call(serving_, &Vfs::unlink, staged.dir, staged.name);
+    };
+    if (const Status cleared = unstage(); cleared.code() != Errc::noent) LFS_TRY(cleared);
+    if (item.kind == Item::link) {
+        LFS_TRY(line_.call<Attr>(serving_, &Vfs::link, there(item.ino), staged.dir, staged.name));
+    } else {
+        LFS_ASSIGN(const Attr from, attr(replaced_, item.ino));
+        LFS_ASSIGN(*copy, copy_.make(from, staged.dir, staged.name));
+    }
+    Status renamed = rename_over(item, staged);
+    if (!renamed.is_ok()) ignore(unstage(), "the rename's error is the one to report");
+    return renamed;
+}
+
 Status Meeting::move(const Item& item) {
     LFS_TRY(check_has(item.now, item.ino));
     if (item.now == item.at) return {};
-    if (item.replaces) {
-        if (has_edit(item.ino)) LFS_TRY(check_unchanged(item.ino));
-        LFS_TRY(check_has(item.at, item.replaces));
-        LFS_TRY(check_unchanged(item.replaces));
-    }
+    if (item.replaces) return rename_over(item, item.now);
     if (item.displaces) {
         LFS_TRY(check_has(item.at, item.displaces));
         LFS_TRY(ledger_.note_begun(item));
     }
     LFS_TRY(note_attempt(item));
-    const uint32_t flags = item.displaces ? RENAME_EXCHANGE : item.replaces ? 0 : RENAME_NOREPLACE;
+    const uint32_t flags = item.displaces ? RENAME_EXCHANGE : RENAME_NOREPLACE;
     return line_.call(serving_,
                       &Vfs::rename,
                       item.now.dir,
@@ -296,6 +321,7 @@ Status Meeting::move(const Item& item) {
 
 Status Meeting::change(const Item& item, InodeId* copy) {
     if (item.kind == Item::move) return move(item);
+    if (item.replaces) return stage_and_replace(item, copy);
     const InodeId dir = there(item.at.dir);
     if (item.kind != Item::make) LFS_TRY(note_attempt(item));
     if (item.kind == Item::remove) LFS_TRY(check_has(item.at, item.ino));
@@ -315,30 +341,9 @@ Status Meeting::change(const Item& item, InodeId* copy) {
     return {};
 }
 
-// A file was removed for a new one of its name, which cannot be read. After other failures the name
-// stays free: a later run may succeed.
-Status Meeting::put_back(const Name& name) {
-    const auto old = lost.removed.find(name);
-    if (old == lost.removed.end() || lost.directories.contains(old->second)) return {};
-    const Item removal{Item::remove, old->second, false, name};
-    if (!ledger_.taken().items.contains({removal.ino, name}) || ledger_.was_put_back(removal))
-        return {};
-    InodeId shown;
-    line_.on_loop([&] {
-        shown = serving_.meta().views.number({common_, old->second, {}});
-        serving_.meta().views.count(shown, 1);
-    });
-    const Result<Attr> then = attr(serving_, shown);
-    const Status made =
-        then ? FileCopy(line_, serving_, serving_).make(*then, name.dir, name.name).status()
-             : then.status();
-    line_.on_loop([&] { serving_.meta().views.count(shown, -1); });
-    return made.is_ok() || made.code() == Errc::exist ? ledger_.note_put_back(removal) : made;
-}
-
 Status Meeting::carry_out(Item& item) {
     if (!item.conflict.empty()) return {};
-    if (item.follows_move) {
+    if (item.is_replaced) {
         if (!ledger_.taken().items.contains({item.ino, item.at}))
             item.conflict = "its replacement is in conflict";
         return {};
@@ -351,8 +356,6 @@ Status Meeting::carry_out(Item& item) {
     item.conflict = words_of(status);
     if (status.code() == Errc::timedout) return status;
     LFS_TRY(ledger_.withdraw_attempt(item));
-    if (const Status back = status.code() == Errc::io ? put_back(item.at) : Status(); !back.is_ok())
-        item.conflict += ", and the old file is only in the snapshot: " + words_of(back);
     return {};
 }
 

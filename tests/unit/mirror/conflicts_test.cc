@@ -119,6 +119,16 @@ TEST_CASE_FIXTURE(Split, "conflicts: a rewritten file gets a name only with its 
     CHECK(weighed() == clean);
 }
 
+TEST_CASE_FIXTURE(Split, "conflicts: a directory whose replacement is in conflict is not emptied") {
+    const Name inner{kOne, "inner"}, deep{kInner, "deep"};
+    there = lost.removed = {{one, kOne}, {inner, kInner}, {deep, kNew}, {two, kTwo}};
+    lost.added = {{one, kTwo}};
+    lost.directories = {kOne, kInner, kTwo};
+    CHECK(weighed() == "remove 6, remove 3, remove 4, move 5");
+    there.erase(two);
+    CHECK(weighed() == "remove 6!, move 5!, remove 3!, remove 4!");
+}
+
 TEST_CASE_FIXTURE(Split, "conflicts: a directory is made where another one was") {
     lost.removed = {{one, kOne}};
     lost.added = {{one, kNew}};
