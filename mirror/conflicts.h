@@ -61,7 +61,7 @@ std::vector<Item> weigh(const Changes& lost,
                         const std::function<InodeId(const Name&)>& find,
                         const std::set<InodeId>& failed_edits = {});
 
-// Joins a file's removal to the item that gives its name to another file, so that both fail together.
+// Joins a file's removal to the item that reuses its name, so that both fail together.
 std::vector<Item> join_replacements(std::vector<Item> items);
 
 }  // namespace lumeofs::mirror
