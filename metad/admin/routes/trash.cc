@@ -3,6 +3,7 @@
 //
 // With `prepare`, a restore changes nothing until it has put its first entry into `next`. A request
 // that is repeated after a lost reply then neither fails nor goes on to an earlier removal.
+// Nor does it stop early: `next` says how far back the removal reaches before those entries leave.
 //
 // `rm -r` removes a directory after all that was in it. So a tree is restored in the reverse order
 // of its removal, and every entry finds its directory. It is purged in the order of its removal.
@@ -116,6 +117,13 @@ void add_entry(wire::RestoreT* op, const TrashRow& entry, const Place& place) {
     one.name = place.name;
 }
 
+// The next entries to restore, and the position after them.
+struct Batch {
+    std::vector<TrashRow> entries;
+    uint64_t cursor = 0, last = 0, left_out = 0;
+    bool at_end = false;
+};
+
 // One request that restores or purges.
 struct Work : std::enable_shared_from_this<Work> {
     Work(Office& office, ApiDone done_in) : at(office), done(std::move(done_in)) {}
@@ -148,6 +156,7 @@ struct Work : std::enable_shared_from_this<Work> {
     }
     Status read_cursor(const ApiRequest& request);
     void restore_way(std::vector<Step> way, const std::optional<Place>& to);
+    Batch next_batch(size_t most) const;
     void restore_below();
     void purge();
 
@@ -158,9 +167,9 @@ struct Work : std::enable_shared_from_this<Work> {
     std::string path;
     InodeId top;
     uint64_t cursor = 0;  // the last entry that was looked at
-    uint64_t last = 0;    // that was restored
+    uint64_t last = 0;    // the oldest entry that is known to belong to the removal
     uint64_t since = 0;   // 0: the last removal alone
-    bool prepares = false;
+    bool is_repeatable = false, prepares = false;
     bool keeps_since = false;  // in the cursor, which a leader of format 2 would refuse
     uint64_t first_entry = 0;  // of a prepared restore
     InodeId first_inode;
@@ -233,36 +242,55 @@ void Work::restore_way(std::vector<Step> way, const std::optional<Place>& to) {
         });
 }
 
-void Work::restore_below() {
+Batch Work::next_batch(size_t most) const {
     StateMachine& state = at.leader.state;
-    if (!S_ISDIR(state.inode(top).value_or(wire::AttrT()).mode)) return answer(true);
     const std::vector<TrashRow> entries = state.trash_before(cursor, kEntriesLookedAt);
-    bool at_end = entries.empty();
+    Batch batch{{}, cursor, last};
     std::map<InodeId, bool> below;
     std::set<InodeId> coming;
     std::set<std::pair<InodeId, std::string>> names;
     TrashFilter filter(state, scope, {top});
-    wire::RestoreT op = new_restore();
     for (const TrashRow& entry : entries) {
-        at_end = entry.entry + (since != 0 ? 0 : kPauseWithinRemoval) < (since != 0 ? since : last);
-        if (at_end || op.entries.size() == kMaxTrashPerRequest) break;
-        cursor = entry.entry;
+        batch.at_end =
+            since != 0 ? entry.entry < since : entry.entry + kPauseWithinRemoval < batch.last;
+        if (batch.at_end || batch.entries.size() == most) return batch;
+        batch.cursor = entry.entry;
         if (!state.is_below(entry.parent, top, &below) || !filter.shows(entry)) continue;
         const bool has_place = coming.contains(entry.parent) ||
                                state.inode(entry.parent).value_or(wire::AttrT()).nlink != 0;
         if (!has_place || state.resolve(entry.parent, entry.name) ||
             !names.emplace(entry.parent, entry.name).second) {
-            ++left_out;
+            ++batch.left_out;
             continue;
         }
-        if (prepares) return answer_prepared(entry, entry.entry + 1, entry.entry);
         coming.insert(entry.ino);
         // A stream of temporary files must not join separate deletions into one.
         const auto born =
             static_cast<uint64_t>(state.any_inode(entry.ino).value_or(wire::AttrT()).btime_ns);
-        if (last == 0 || entry.entry - born >= kPauseWithinRemoval) last = entry.entry;
-        add_entry(&op, entry, {entry.parent, entry.name});
+        if (batch.last == 0 ||
+            (entry.entry < batch.last && entry.entry - born >= kPauseWithinRemoval))
+            batch.last = entry.entry;
+        batch.entries.push_back(entry);
     }
+    batch.at_end = entries.size() < kEntriesLookedAt;
+    return batch;
+}
+
+void Work::restore_below() {
+    if (!S_ISDIR(at.leader.state.inode(top).value_or(wire::AttrT()).mode)) return answer(true);
+    const Batch batch = next_batch(prepares ? 1 : kMaxTrashPerRequest);
+    const bool at_end = batch.at_end;
+    if (is_repeatable && !prepares && since == 0 && !at_end && batch.last != last) {
+        last = next_batch(kEntriesLookedAt).last;
+        return answer(false);
+    }
+    cursor = batch.cursor;
+    last = batch.last;
+    left_out += batch.left_out;
+    if (prepares && !batch.entries.empty())
+        return answer_prepared(batch.entries[0], last + 1, last);
+    wire::RestoreT op = new_restore();
+    for (const TrashRow& entry : batch.entries) add_entry(&op, entry, {entry.parent, entry.name});
     const size_t asked = op.entries.size();
     if (asked == 0) return at_end ? answer(true) : go_on(&Work::restore_below);
     carry_out(at, op, [=, this, self = shared_from_this()](const wire::MetaReplyT& reply) {
@@ -372,7 +400,8 @@ void restore_trash_in(Office& at,
         work->since = static_cast<uint64_t>(std::max<Nanos>(at.leader.cluster_time() - span, 1));
     }
     work->keeps_since = work->since != 0 && at.leader.format().has(Feature::user_restore);
-    work->prepares = given.arguments["prepare"].flag() && work->last == 0 && work->first_entry == 0;
+    work->is_repeatable = given.arguments["prepare"].flag();
+    work->prepares = work->is_repeatable && work->last == 0 && work->first_entry == 0;
     const bool is_repeat = work->was_restored(work->first_entry, work->first_inode);
     if (is_repeat) {
         work->count = 1;

@@ -54,6 +54,31 @@ TEST_CASE("trash: a prepared restore can be repeated") {
     CHECK(!t.b.at("/top/other/older"));
 }
 
+TEST_CASE("trash: a deletion that took minutes is restored whole, although replies are lost") {
+    SnapshotCluster t(1, 1);
+    REQUIRE(t.cluster.admin({"PUT", "/trash/time", {{"path", "/"}, {"keep", "1d"}}}).is_ok());
+    constexpr uint32_t kFiles = 2 * kMaxTrashPerRequest + 10;
+    const auto path = [](uint32_t number) { return fmt::format("/top/{}", number); };
+    for (uint32_t i = 0; i <= kFiles; ++i) REQUIRE(t.a.put(path(i), {1}).is_ok());
+    for (uint32_t i = 0; i <= kFiles; ++i) {
+        t.cluster.run_for(i < 2 ? 2 * kMinute : kSecond / 2);  // file 0 is a deletion of its own
+        REQUIRE(t.a.remove(path(i)).is_ok());
+        REQUIRE(t.a.sync_all().is_ok());
+    }
+    Json arguments = {{"path", "/top"}, {"prepare", true}};
+    do {
+        // The first try runs out of time after one command.
+        auto& metad = t.cluster.servers().metad(0);
+        metad.sync_cost = 1'100 * kMillisecond;
+        REQUIRE(t.cluster.admin({"POST", "/trash/restore", arguments}).is_ok());
+        metad.sync_cost = 0;
+        const ApiAnswer repeat = t.cluster.admin({"POST", "/trash/restore", arguments});
+        REQUIRE(repeat.is_ok());
+        arguments.set("after", repeat.json["next"]);
+    } while (!arguments["after"].is_null());
+    for (uint32_t i = 0; i <= kFiles; ++i) REQUIRE(t.b.at(path(i)).is_ok() == (i != 0));
+}
+
 TEST_CASE("trash: a late repeat restores exactly what was prepared") {
     SnapshotCluster t(1, 1);
     REQUIRE(t.cluster.admin({"PUT", "/trash/time", {{"path", "/"}, {"keep", "1d"}}}).is_ok());
