@@ -6,7 +6,8 @@
 namespace lumeofs::mirror {
 namespace {
 
-constexpr const char* kPinned = "the name cannot be recreated there and is left unchanged";
+constexpr const char* kPinned = "its replacement is in conflict";
+constexpr const char* kNameGone = "that name was removed or renamed there";
 
 class Scales {
 public:
@@ -66,7 +67,13 @@ private:
             return "its directory is not there";
         if (since_.gone.contains(item.ino)) return "it was removed there";
         if (outdated_.contains(item.ino)) return "the change to the file itself is in conflict";
-        return at(item.at) ? "another file has that name there" : nullptr;
+        const InodeId holder = at(item.at);
+        if (!holder) return nullptr;
+        const auto old = lost_.removed.find(item.at);
+        if (old == lost_.removed.end() || old->second != holder)
+            return "another file has that name there";
+        return since_.edited.contains(item.ino) ? "it was changed there"
+                                                : "the previous file of that name has to stay";
     }
     void note(Item item, const char* conflict) {
         item.conflict = conflict ? conflict : "";
@@ -117,24 +124,25 @@ private:
         }
     }
 
-    // A directory that keeps its name for lack of a replacement also keeps its contents.
-    bool stays(Name name) const {
-        while (!pinned_.contains(name)) {
-            const auto above = removed_directories_.find(name.dir);
-            if (above == removed_directories_.end()) return false;
-            name = above->second;
+    // A deleted directory keeps its contents if it lacks a replacement, or was renamed there.
+    const char* reason_to_stay(Name name) const {
+        if (pinned_.contains(name)) return kPinned;
+        while (removed_directories_.contains(name.dir)) {
+            const InodeId dir = name.dir;
+            name = removed_directories_.at(dir);
+            if (at(name) != dir) return "a directory above it was renamed there";
+            if (pinned_.contains(name)) return "a directory above it cannot be replaced";
         }
-        return true;
+        return nullptr;
     }
 
     void remove(const Item& item) {
         if (at(item.at) == item.ino) {
             note(item,
                  since_.edited.contains(item.ino) ? "it was changed there"
-                 : stays(item.at)                 ? kPinned
-                                                  : nullptr);
+                                                  : reason_to_stay(item.at));
         } else if (!since_.gone.contains(item.ino)) {
-            note(item, "it has another name there");
+            note(item, kNameGone);
         }
     }
 
@@ -188,7 +196,7 @@ private:
         exchange_cycles(open);
         for (const Item& item : open) {
             if (at(item.at) == item.ino) continue;
-            const char* other = pinned_.contains(item.from) ? kPinned : "it has another name there";
+            const char* other = at(item.now) == item.ino ? kPinned : kNameGone;
             note(item, obstacle(item) ? obstacle(item) : other);
         }
     }
@@ -286,11 +294,14 @@ std::vector<Item> weigh(const Changes& lost,
                         const Taken& taken,
                         const std::function<InodeId(const Name&)>& find,
                         const std::set<InodeId>& failed_edits) {
-    // A name that both sites have is not freed in vain, nor taken from a file that was changed.
+    // A name that both sites have is not freed in vain, and does not pass from or to a file
+    // that the serving site has changed.
     std::set<Name> pinned;
     for (const auto& [name, ino] : lost.added) {
         const auto old = lost.removed.find(name);
-        if (old != lost.removed.end() && since.edited.contains(old->second)) pinned.insert(name);
+        if (old == lost.removed.end()) continue;
+        const bool is_rewritten = since.edited.contains(ino) && !lost.directories.contains(ino);
+        if (is_rewritten || since.edited.contains(old->second)) pinned.insert(name);
     }
     std::map<Name, InodeId> found;
     const std::function<InodeId(const Name&)> find_once = [&](const Name& name) {
@@ -310,6 +321,11 @@ std::vector<Item> weigh(const Changes& lost,
             if (item.conflict.empty()) continue;
             for (Name name = item.at; freed.contains(name) && pinned.insert(name).second;)
                 name = freed.at(name);
+            // A directory would be emptied for this item, even though its name stays in use.
+            const auto old = lost.removed.find(item.at);
+            if (item.kind != Item::remove && old != lost.removed.end() &&
+                lost.directories.contains(old->second))
+                pinned.insert(item.at);
         }
         if (pinned.size() == before) return items;
     }

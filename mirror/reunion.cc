@@ -36,6 +36,7 @@ public:
     Status read(Site& site, uint64_t from, uint64_t to, Changes* changes);
     Status read_serving(uint64_t common);
     Status open_ledger(const wire::MirrorCut& last, bool to_write);
+    Status keep_previous_state(const Say& say);
     Status find_alike();
     Status check_earlier_edits();
     Result<std::vector<Item>> weigh_lost(bool against_serving);
@@ -48,8 +49,14 @@ public:
     Changes lost, since;
     std::set<InodeId> failed_edits;  // or a user has overwritten them since
     size_t earlier = 0;              // changes that the serving site has got before this run
+    Status refused_copy;             // of a file in conflict, by its owner's quota
 
 private:
+    template <typename Op>
+    Result<wire::MetaReplyT> order_snapshot(const std::string& name);
+    Name staged_name(const Item& item) const {
+        return {item.at.dir, fmt::format(".lumeofs-merge-{}-{}", merge_id_, item.ino.to_string())};
+    }
     Result<Attr> attr(Site& site, InodeId ino) {
         return line_.call<Attr>(site, &Vfs::getattr, ino, client::HandleId{});
     }
@@ -75,7 +82,7 @@ private:
     FileCopy copy_{line_, replaced_, serving_};
     Ledger ledger_{line_, serving_};
     bool applies_ = false;
-    std::string staging_prefix_;
+    Nanos merge_id_ = 0;
     std::map<InodeId, Name> last_names_;
     std::set<InodeId> incomplete_;  // an interrupted run has replaced a part of them
     uint64_t common_ = 0;           // the snapshot, at the serving site
@@ -91,20 +98,34 @@ Status Meeting::read(Site& site, uint64_t from, uint64_t to, Changes* changes) {
     });
 }
 
+template <typename Op>
+Result<wire::MetaReplyT> Meeting::order_snapshot(const std::string& name) {
+    Op op;
+    op.dir = kRootInode.value;
+    op.name = name;
+    wire::MutationOpUnion any;
+    any.Set(op);
+    return line_.wait<wire::MetaReplyT>([&](auto done) { serving_.change(any, done); });
+}
+
 Status Meeting::read_serving(uint64_t common) {
-    const auto order = [this](auto op) {
-        op.dir = kRootInode.value;
-        op.name = kLook;
-        wire::MutationOpUnion any;
-        any.Set(op);
-        return line_.wait<wire::MetaReplyT>([&](auto done) { serving_.change(any, done); });
-    };
     common_ = common;
-    ignore(order(wire::RemoveSnapshotT()), "only a run that was killed has left one");
-    LFS_ASSIGN(const wire::MetaReplyT taken, order(wire::MakeSnapshotT()));
+    ignore(order_snapshot<wire::RemoveSnapshotT>(kLook), "only a run that was killed has left one");
+    LFS_ASSIGN(const wire::MetaReplyT taken, order_snapshot<wire::MakeSnapshotT>(kLook));
     const Status status = read(serving_, common, taken.changes, &since);
-    LFS_TRY(order(wire::RemoveSnapshotT()));
+    LFS_TRY(order_snapshot<wire::RemoveSnapshotT>(kLook));
     return status;
+}
+
+// Nothing shows which changes belong together: the deletion of `f` may succeed, and `f.gz` be
+// unreadable. A merge destroys only what the common cut had, so one snapshot serves all its runs.
+Status Meeting::keep_previous_state(const Say& say) {
+    const std::string name = fmt::format("before-merge-{}", merge_id_);
+    const Status made = order_snapshot<wire::MakeSnapshotT>(name).status();
+    if (made.code() != Errc::exist) LFS_TRY(made.with_context("taking the snapshot " + name));
+    say(fmt::format("the new primary's files stay in /.snap/{} until you delete that snapshot",
+                    name));
+    return {};
 }
 
 // Only root may look there: the directories above a file may have hidden it.
@@ -121,8 +142,8 @@ Result<InodeId> Meeting::aside_directory(InodeId above, const std::string& name,
 // It belongs to the last state of the replaced site, which may serve and be replaced once more.
 Status Meeting::open_ledger(const wire::MirrorCut& last, bool to_write) {
     applies_ = to_write;
-    staging_prefix_ = fmt::format(".lumeofs-merge-{}-", last.taken_ns());
-    const std::string name = fmt::format("taken-{}", last.taken_ns());
+    merge_id_ = last.taken_ns();
+    const std::string name = fmt::format("taken-{}", merge_id_);
     const Result<InodeId> dir = aside_directory(kRootInode, kAside, to_write);
     if (dir.code() == Errc::noent) return {};
     return (dir ? ledger_.open(*dir, name, to_write) : dir.status())
@@ -191,7 +212,7 @@ Status Meeting::find_alike() {
 
 // An earlier run may have edited a file, and stopped before it changed the file's names.
 Status Meeting::check_earlier_edits() {
-    for (const auto& [name, ino] : lost.added) {
+    for (const InodeId ino : lost.edited) {
         if (!has_edit(ino) || lost.directories.contains(ino)) continue;
         const Status status = check_unchanged(ino);
         if (status.code() == Errc::timedout) return status;
@@ -238,6 +259,10 @@ Status Meeting::judge_attempt(Item& item) {
     const Result<Attr> now = changed_by(item);
     if (now.code() == Errc::timedout) return now.status();
     if (now && now->version == version) return ledger_.withdraw_attempt(item);
+    if (item.kind == Item::make || item.kind == Item::link) {
+        LFS_ASSIGN(const InodeId still_staged, find(staged_name(item)));
+        if (still_staged) return ledger_.withdraw_attempt(item);
+    }
     item.conflict = "a run was interrupted at this change, and a user may have reverted it since";
     return {};
 }
@@ -271,7 +296,8 @@ Status Meeting::check_unchanged(InodeId ino) {
 
 Status Meeting::check_has(const Name& name, InodeId ino) {
     LFS_ASSIGN(const Attr found, line_.call<Attr>(serving_, &Vfs::lookup, name.dir, name.name));
-    return found.ino == ino ? Status() : Status(Errc::conflict, "it was replaced there just now");
+    return found.ino == ino ? Status()
+                            : Status(Errc::conflict, "another file has that name there now");
 }
 
 Status Meeting::rename_over(const Item& item, const Name& from) {
@@ -284,7 +310,7 @@ Status Meeting::rename_over(const Item& item, const Name& from) {
 
 // A new file or link gets a temporary name first, which an interrupted run may have left.
 Status Meeting::stage_and_replace(const Item& item, InodeId* copy) {
-    const Name staged{item.at.dir, staging_prefix_ + item.ino.to_string()};
+    const Name staged = staged_name(item);
     const auto unstage = [&] {
         return line_.call(serving_, &Vfs::unlink, staged.dir, staged.name);
     };
@@ -391,13 +417,22 @@ Result<bool> settle_item(
                                                    : "clean    ";
     if (!say(verdict + tame(text)))
         return Status(Errc::intr, "interrupted: it is safe to run this again");
-    if (laid.code() != Errc::io) LFS_TRY(laid.with_context(aside + path));
+    if (laid.code() == Errc::dquot) {
+        meeting.refused_copy = laid.with_context(aside + path);  // other owners' files go on
+    } else if (laid.code() != Errc::io) {
+        LFS_TRY(laid.with_context(aside + path));
+    }
     return is_conflict;
 }
 
 Status tell_items(Meeting& meeting, Reunion what, const wire::MirrorCut& common, const Say& say) {
     LFS_ASSIGN(std::vector<Item> items, meeting.weigh_lost(what != Reunion::lost));
     const std::string aside = fmt::format("/{}/{}", kAside, common.number());
+    const auto destroys = [](const Item& item) {
+        return item.conflict.empty() && (item.kind == Item::remove || item.kind == Item::edit);
+    };
+    if (what == Reunion::apply && std::ranges::any_of(items, destroys))
+        LFS_TRY(meeting.keep_previous_state(say));
     uint64_t count = 0, conflicts = 0;
     for (const bool early_edits : {true, false}) {
         if (conflicts != 0) {
@@ -418,7 +453,7 @@ Status tell_items(Meeting& meeting, Reunion what, const wire::MirrorCut& common,
                     date_text(common.taken_ns()),
                     what == Reunion::lost ? "" : fmt::format(", {} in conflict", conflicts),
                     earlier));
-    return {};
+    return meeting.refused_copy;
 }
 
 }  // namespace

@@ -129,6 +129,30 @@ TEST_CASE_FIXTURE(Split, "conflicts: a directory whose replacement is in conflic
     CHECK(weighed() == "remove 6!, move 5!, remove 3!, remove 4!");
 }
 
+TEST_CASE_FIXTURE(Split, "conflicts: a directory that the other site renamed is not emptied") {
+    const Name inner{kOne, "inner"}, deep{kInner, "deep"};
+    there = lost.removed = {{one, kOne}, {inner, kInner}, {deep, kTwo}};
+    lost.directories = {kOne, kInner};
+    there.erase(one);
+    there[three] = kOne;
+    CHECK(weighed() == "remove 5!, remove 4!, remove 3!");
+}
+
+TEST_CASE_FIXTURE(Split, "conflicts: a directory that cannot make way keeps all its files") {
+    there = lost.removed = {{one, kOne}, {{kOne, "old"}, kInner}, {two, kTwo}};
+    lost.added = {{one, kTwo}};
+    lost.directories = {kOne, kTwo};
+    since.added = {{{kOne, "new"}, kNew}};
+    CHECK(weighed() == "remove 3!, move 5!, remove 4!");
+}
+
+TEST_CASE_FIXTURE(Split, "conflicts: a file that the other site rewrote replaces nothing") {
+    lost.removed = {{one, kOne}, {two, kTwo}};
+    lost.added = {{one, kTwo}};
+    since.edited = {kTwo};
+    CHECK(weighed() == "remove 4!, move 5!");
+}
+
 TEST_CASE_FIXTURE(Split, "conflicts: a directory is made where another one was") {
     lost.removed = {{one, kOne}};
     lost.added = {{one, kNew}};
