@@ -14,7 +14,6 @@ using client::Opened;
 
 constexpr uint64_t kQuotaBytes = uint64_t{400} << 20, kQuotaInodes = 7;
 constexpr uint64_t kStride = uint64_t{16} << 20;  // a byte at the end of each
-constexpr Nanos kTrashTime = 6 * kSecond;
 
 // Each client has a directory below the quota, and one beside it from which files are moved in.
 // With `of_group` the quota is a group's, and a file is given to that group before it moves.
@@ -127,20 +126,23 @@ private:
 };
 
 // It makes some files, and removes the first while they are young, if the format keeps those.
+// In a brief run it removes them all while they are young, because the faults end before they age.
 class Trasher : public Keeper {
 public:
-    Trasher(Cluster& cluster, size_t client, Prng random, Kept& kept)
-        : Keeper(cluster, client, random, kept, "trasher") {}
+    Trasher(Cluster& cluster, size_t client, Prng random, Kept& kept, bool is_brief)
+        : Keeper(cluster, client, random, kept, "trasher"),
+          young_files_(is_brief ? kFiles : 2),
+          trash_time_((is_brief ? 1 : 6) * kSecond) {}
 
 private:
-    static constexpr int kFiles = 7, kYoungFiles = 2;
+    static constexpr int kFiles = 7;
     bool has_more_to_do() const override { return next_ < kFiles && ++last_rounds_ < 100; }
 
     void round() override {
         close(file_);
         if (made_ < kFiles) return make_file();
         metad::MetadServer* leader = cluster_.leader();
-        const bool may_be_young = next_ < kYoungFiles && leader != nullptr &&
+        const bool may_be_young = next_ < young_files_ && leader != nullptr &&
                                   leader->state().format().has(Feature::trash_keeps_young);
         if (next_ == kFiles || (!may_be_young && loop_.now() < old_from_))
             return soon(4 * kSecond, [this] { begin(); });
@@ -170,7 +172,7 @@ private:
         };
         make_directory(kRootInode, home_, [=, this](InodeId dir) {
             dir_ = dir;
-            set_rule(dir, kTrashName, span_text(kTrashTime), [=, this] {
+            set_rule(dir, kTrashName, span_text(trash_time_), [=, this] {
                 open_or_create(dir, std::to_string(made_), fill);
             });
         });
@@ -179,7 +181,7 @@ private:
     void remove(const std::string& name, InodeId ino) {
         // The clocks of two leaders may differ, so only an entry that is missing at once is wrong.
         const auto removed = [=, this, began = loop_.now()](const Status&) {
-            soon(random_.chance(1, 2) ? kMillisecond : 2 * kTrashTime,
+            soon(random_.chance(1, 2) ? kMillisecond : 2 * trash_time_,
                  [=, this] { file_ != 0 ? read_open() : restore(name, ino, began); });
         };
         vfs_.unlink({}, dir_, name, then("unlink", removed));
@@ -202,7 +204,7 @@ private:
             const auto read = [this](const Result<Bytes>& bytes) {
                 *bytes == text_ ? begin() : fail("a restored file has changed");
             };
-            soon(2 * kTrashTime, [=, this] {
+            soon(2 * trash_time_, [=, this] {
                 read_file(ino, {0, text_.size()}, then("read", read));
             });
         };
@@ -221,6 +223,8 @@ private:
              }));
     }
 
+    const int young_files_;
+    const Nanos trash_time_;
     const std::string home_ = fmt::format("bin{}", random_.next());
     const Bytes text_ =
         Bytes(random_.chance(1, 2) ? 100 : 9'000, static_cast<uint8_t>(1 + client_));
@@ -347,7 +351,9 @@ void Keepers::start_programs(size_t client) {
         add(shared_.quotas, filler, kept_);
         const auto borrower = [&](auto&&... all) { return make_borrower(all..., seed_ % 3 == 0); };
         add(shared_.quotas, borrower, kept_);
-        const auto trasher = [](auto&&... all) { return std::make_unique<Trasher>(all...); };
+        const auto trasher = [this](auto&&... all) {
+            return std::make_unique<Trasher>(all..., shared_.is_brief);
+        };
         add(shared_.trash, trasher, kept_);
         add(shared_.launchers, make_launcher, kept_);
         add(shared_.uploaders, make_uploader, kept_);

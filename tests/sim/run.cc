@@ -56,7 +56,6 @@ public:
     Run(uint64_t seed, bool faults, const Wishes& wishes)
         : random_(Prng(seed).fork("run")),
           with_faults_(faults),
-          is_brief_(wishes.forces("brief")),
           cluster_(seed,
                    {.chunkds = Trouble::chunkds(seed, wishes),
                     .clients = clients(seed, wishes),
@@ -76,6 +75,7 @@ public:
           trouble_(cluster_, checkers_, seed, wishes, shared_, [this](Process& process) {
               client_died(process);
           }) {
+        shared_.is_brief = wishes.forces("brief");
         choose_work();
         for (size_t client = 0; client < kClients; ++client) {
             for (int i = 0; i < kActorsPerClient; ++i) {
@@ -123,8 +123,8 @@ private:
     // Half of the seeds share little and work mostly on files of their own, as programs do; in the
     // others everybody is at one or two files, keeps them open and cuts them.
     void choose_work() {
-        shared_.behind_hole = random_.chance(1, 4) && !is_brief_;
-        if (is_brief_) shared_.pause_max *= 20;
+        shared_.behind_hole = random_.chance(1, 4) && !shared_.is_brief;
+        if (shared_.is_brief) shared_.pause_max *= 20;
         shared_.appends = random_.chance(1, 2) ? random_.between(5, 40) : 0;
         if (random_.chance(1, 2)) return;
         shared_.files = static_cast<int>(random_.between(1, Actor::kSharedFiles));
@@ -167,9 +167,9 @@ private:
 
     void trouble() {
         const Nanos until =
-            cluster_.world.now() +
-            static_cast<Nanos>(is_brief_ ? random_.between(5, 10) : random_.between(20, 90)) *
-                kSecond;
+            cluster_.world.now() + static_cast<Nanos>(shared_.is_brief ? random_.between(5, 10)
+                                                                       : random_.between(20, 90)) *
+                                       kSecond;
         if (with_faults_) trouble_.begin();
         while (good() && cluster_.world.now() < std::max(until, trouble_.lasts_until())) {
             step();
@@ -245,7 +245,7 @@ private:
     }
 
     Prng random_;
-    const bool with_faults_, is_brief_;
+    const bool with_faults_;
     Cluster cluster_;
     Checkers checkers_;
     ClassWatch class_watch_{cluster_};

@@ -61,6 +61,7 @@ struct Shared {
     uint64_t appends = 0;                 // of 100 go to the log
     uint64_t clones = 0;                  // of 100 make one
     Nanos pause_max = 30 * kMillisecond;  // between two operations, mostly
+    bool is_brief = false;
     bool behind_hole = false;
     bool lockers = false, namers = false, actors_rest = false;
     bool snapshots = false, quotas = false, trash = false;  // keepers.h
