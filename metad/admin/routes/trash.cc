@@ -23,6 +23,7 @@ namespace lumeofs::metad {
 namespace {
 
 constexpr uint32_t kEntriesLookedAt = 1'000;  // in one task
+constexpr size_t kEntriesAhead = 50'000;      // in memory, for one request
 constexpr Nanos kTimePerRequest = kSecond;
 constexpr uint64_t kNewest = INT64_MAX;
 // Removals that follow each other more closely are one.
@@ -119,9 +120,11 @@ void add_entry(wire::RestoreT* op, const TrashRow& entry, const Place& place) {
 
 // The next entries to restore, and the position after them.
 struct Batch {
-    std::vector<TrashRow> entries;
     uint64_t cursor = 0, last = 0, left_out = 0;
     bool at_end = false;
+    std::vector<TrashRow> entries = {};
+    std::set<InodeId> inodes = {};
+    std::set<std::pair<InodeId, std::string>> names = {};
 };
 
 // One request that restores or purges.
@@ -156,7 +159,8 @@ struct Work : std::enable_shared_from_this<Work> {
     }
     Status read_cursor(const ApiRequest& request);
     void restore_way(std::vector<Step> way, const std::optional<Place>& to);
-    Batch next_batch(size_t most) const;
+    void extend(Batch& batch, size_t most) const;
+    void look_ahead();
     void restore_below();
     void purge();
 
@@ -173,6 +177,7 @@ struct Work : std::enable_shared_from_this<Work> {
     bool keeps_since = false;  // in the cursor, which a leader of format 2 would refuse
     uint64_t first_entry = 0;  // of a prepared restore
     InodeId first_inode;
+    Batch ahead;
     uint64_t count = 0, left_out = 0;
     std::string why;
     std::optional<ApiAnswer> otherwise;  // the answer if nothing can be restored
@@ -242,28 +247,25 @@ void Work::restore_way(std::vector<Step> way, const std::optional<Place>& to) {
         });
 }
 
-Batch Work::next_batch(size_t most) const {
+void Work::extend(Batch& batch, size_t most) const {
     StateMachine& state = at.leader.state;
-    const std::vector<TrashRow> entries = state.trash_before(cursor, kEntriesLookedAt);
-    Batch batch{{}, cursor, last};
+    const std::vector<TrashRow> entries = state.trash_before(batch.cursor, kEntriesLookedAt);
     std::map<InodeId, bool> below;
-    std::set<InodeId> coming;
-    std::set<std::pair<InodeId, std::string>> names;
     TrashFilter filter(state, scope, {top});
     for (const TrashRow& entry : entries) {
         batch.at_end =
             since != 0 ? entry.entry < since : entry.entry + kPauseWithinRemoval < batch.last;
-        if (batch.at_end || batch.entries.size() == most) return batch;
+        if (batch.at_end || batch.entries.size() == most) return;
         batch.cursor = entry.entry;
         if (!state.is_below(entry.parent, top, &below) || !filter.shows(entry)) continue;
-        const bool has_place = coming.contains(entry.parent) ||
+        const bool has_place = batch.inodes.contains(entry.parent) ||
                                state.inode(entry.parent).value_or(wire::AttrT()).nlink != 0;
         if (!has_place || state.resolve(entry.parent, entry.name) ||
-            !names.emplace(entry.parent, entry.name).second) {
+            !batch.names.emplace(entry.parent, entry.name).second) {
             ++batch.left_out;
             continue;
         }
-        coming.insert(entry.ino);
+        batch.inodes.insert(entry.ino);
         // A stream of temporary files must not join separate deletions into one.
         const auto born =
             static_cast<uint64_t>(state.any_inode(entry.ino).value_or(wire::AttrT()).btime_ns);
@@ -273,16 +275,24 @@ Batch Work::next_batch(size_t most) const {
         batch.entries.push_back(entry);
     }
     batch.at_end = entries.size() < kEntriesLookedAt;
-    return batch;
+}
+
+// As far as time allows, because each request costs a row of the audit log.
+void Work::look_ahead() {
+    extend(ahead, SIZE_MAX);
+    last = ahead.last;
+    const bool is_done = ahead.at_end || ahead.entries.size() >= kEntriesAhead;
+    is_done ? answer(false) : go_on(&Work::look_ahead);
 }
 
 void Work::restore_below() {
     if (!S_ISDIR(at.leader.state.inode(top).value_or(wire::AttrT()).mode)) return answer(true);
-    const Batch batch = next_batch(prepares ? 1 : kMaxTrashPerRequest);
+    Batch batch{cursor, last};
+    extend(batch, prepares ? 1 : kMaxTrashPerRequest);
     const bool at_end = batch.at_end;
     if (is_repeatable && !prepares && since == 0 && !at_end && batch.last != last) {
-        last = next_batch(kEntriesLookedAt).last;
-        return answer(false);
+        ahead = std::move(batch);
+        return look_ahead();
     }
     cursor = batch.cursor;
     last = batch.last;
