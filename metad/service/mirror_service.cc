@@ -69,8 +69,16 @@ Status MirrorService::prepare(SessionId asker, wire::MirrorStepT* step) {
     return {};
 }
 
+bool MirrorService::examines_all_losses() const {
+    for (const NodeRow& row : leader_.node_rows()) {
+        if (!leader_.nodes.usable(row.id)) continue;
+        const auto& node = leader_.nodes.at(row.id);
+        if (node.lost_chunks > node.lost.size()) return false;
+    }
+    return leader_.nodes.lost_chunks().size() + housekeeper_.shards().lost().size() <= kLooksMax;
+}
+
 std::vector<wire::MirrorPieceT> MirrorService::lost_pieces() const {
-    constexpr size_t kPiecesMax = 1'024, kLooksMax = 8 * kPiecesMax;
     std::set<ChunkId> lost = leader_.nodes.lost_chunks();
     lost.insert(housekeeper_.shards().lost().begin(), housekeeper_.shards().lost().end());
     std::vector<wire::MirrorPieceT> pieces;

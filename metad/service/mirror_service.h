@@ -40,11 +40,15 @@ public:
     void order(wire::MirrorVerb verb, const NamespaceService::OwnDone& done);
     void wish(wire::MirrorWish wish);
     std::vector<wire::MirrorPieceT> lost_pieces() const;  // as many as one cut brings again
+    // False: lost chunks that only snapshots hold may hide those of files from lost_pieces().
+    bool examines_all_losses() const;
     const wire::MirrorReportT& report() const { return report_; }  // the last one
     Nanos silent_for() const { return leader_.loop.now() - std::max(heard_, leader_.since); }
     bool hears_program() const { return heard_ != 0 && silent_for() < kReportCounts; }
 
 private:
+    static constexpr size_t kPiecesMax = 1'024, kLooksMax = 8 * kPiecesMax;  // of lost_pieces()
+
     Status check_right(SessionId asker);
     wire::MirrorViewT view();
     Status check_no_snapshot_goes(const wire::MirrorPageT& page);

@@ -102,6 +102,12 @@ void wish_to_serve(Office& at, wire::MirrorWish wish, const ApiDone& done, bool 
             "it",
             "lumeofs status");
     }
+    if (!at.parts.mirror.examines_all_losses()) {
+        return refuse(
+            "this site's snapshots have lost so many chunks that the mirror cannot find those of "
+            "its files. Delete those snapshots",
+            "lumeofs snapshot list");
+    }
     const wire::MirrorReportT& report = at.parts.mirror.report();
     if (wish == wire::MirrorWish::promote && !report.other_is_fenced)
         return refuse("the other site accepts writes", "lumeofs mirror switch");

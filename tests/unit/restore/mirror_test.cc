@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Two simulated sites recover from restores, splits and full disks, and refuse harmful commands.
 #include "chunkd/replication/driver.h"
+#include "common/admin/router.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "metad/service/leader/leader.h"
+#include "metad/service/metad_service.h"
 #include "mirror/reunion.h"
 #include "mirror/rounds.h"
 #include "tests/unit/restore/restored_cluster.h"
@@ -92,6 +95,29 @@ void snapshot_after_daemon_died() {
 }
 
 }  // namespace
+
+TEST_CASE("mirror: a site with more lost chunks than it can examine does not take over") {
+    SitePair sites;
+    Cluster& cluster = sites.b.cluster;
+    uint64_t named = 0, counted = 0;
+    SUBCASE("the chunkd names only some") { named = 10, counted = 11; }
+    SUBCASE("the leader looks only at some") { named = counted = 9'000; }
+    std::optional<ApiAnswer> answer;
+    metad::Leader& leader = *cluster.leading().service().leader();
+    auto& node = leader.nodes.at(leader.node_rows().front().id);
+    const auto report_losses = [&] {  // of chunks that no file has; each heartbeat clears them
+        node.lost_chunks = counted;
+        while (node.lost.size() < named) node.lost.push_back(1'000'000 + node.lost.size());
+        return answer.has_value();
+    };
+    report_losses();
+    leader.loop.post([&] {
+        cluster.leading().admin().answer({"POST", "/mirrors/default/switch"},
+                                         [&](const ApiAnswer& given) { answer = given; });
+    });
+    REQUIRE(cluster.run_until(report_losses, kMinute));
+    CHECK(answer->error_text().find("Delete those snapshots") != std::string::npos);
+}
 
 TEST_CASE("mirror: a dormant session does not keep an empty volume from following") {
     SitePair sites([](MirroredSite& site) {
