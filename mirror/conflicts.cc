@@ -196,8 +196,10 @@ private:
         exchange_cycles(open);
         for (const Item& item : open) {
             if (at(item.at) == item.ino) continue;
-            const char* other = at(item.now) == item.ino ? kPinned : kNameGone;
-            note(item, obstacle(item) ? obstacle(item) : other);
+            const char* why = obstacle(item);
+            if (!why)
+                why = item.kind == Item::move && at(item.now) == item.ino ? kPinned : kNameGone;
+            note(item, why);
         }
     }
 

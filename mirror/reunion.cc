@@ -36,7 +36,7 @@ public:
     Status read(Site& site, uint64_t from, uint64_t to, Changes* changes);
     Status read_serving(uint64_t common);
     Status open_ledger(const wire::MirrorCut& last, bool to_write);
-    Status keep_previous_state(const Say& say);
+    Result<std::string> keep_previous_state();  // the snapshot's name
     Status find_alike();
     Status check_earlier_edits();
     Result<std::vector<Item>> weigh_lost(bool against_serving);
@@ -74,6 +74,7 @@ private:
     Status move(const Item& item);
     Status change(const Item& item, InodeId* copy);
     Status rename_over(const Item& item, const Name& from);
+    Status unstage(const Item& item);
     Status stage_and_replace(const Item& item, InodeId* copy);
     Status take_if_alike(const Item& item, InodeId found);
 
@@ -110,22 +111,26 @@ Result<wire::MetaReplyT> Meeting::order_snapshot(const std::string& name) {
 
 Status Meeting::read_serving(uint64_t common) {
     common_ = common;
-    ignore(order_snapshot<wire::RemoveSnapshotT>(kLook), "only a run that was killed has left one");
-    LFS_ASSIGN(const wire::MetaReplyT taken, order_snapshot<wire::MakeSnapshotT>(kLook));
-    const Status status = read(serving_, common, taken.changes, &since);
+    Result<wire::MetaReplyT> taken = order_snapshot<wire::MakeSnapshotT>(kLook);
+    // A killed run has left one. Its request may even be carried out after this run has started.
+    while (taken.code() == Errc::exist) {
+        const Status removed = order_snapshot<wire::RemoveSnapshotT>(kLook).status();
+        if (removed.code() != Errc::noent) LFS_TRY(removed);
+        taken = order_snapshot<wire::MakeSnapshotT>(kLook);
+    }
+    LFS_TRY(taken);
+    const Status status = read(serving_, common, taken->changes, &since);
     LFS_TRY(order_snapshot<wire::RemoveSnapshotT>(kLook));
     return status;
 }
 
 // Nothing shows which changes belong together: the deletion of `f` may succeed, and `f.gz` be
 // unreadable. A merge destroys only what the common cut had, so one snapshot serves all its runs.
-Status Meeting::keep_previous_state(const Say& say) {
-    const std::string name = fmt::format("before-merge-{}", merge_id_);
+Result<std::string> Meeting::keep_previous_state() {
+    std::string name = fmt::format("before-merge-{}", merge_id_);
     const Status made = order_snapshot<wire::MakeSnapshotT>(name).status();
     if (made.code() != Errc::exist) LFS_TRY(made.with_context("taking the snapshot " + name));
-    say(fmt::format("the new primary's files stay in /.snap/{} until you delete that snapshot",
-                    name));
-    return {};
+    return name;
 }
 
 // Only root may look there: the directories above a file may have hidden it.
@@ -308,13 +313,15 @@ Status Meeting::rename_over(const Item& item, const Name& from) {
     return line_.call(serving_, &Vfs::rename, from.dir, from.name, item.at.dir, item.at.name, 0u);
 }
 
-// A new file or link gets a temporary name first, which an interrupted run may have left.
+Status Meeting::unstage(const Item& item) {
+    const Name staged = staged_name(item);
+    LFS_ASSIGN(const InodeId found, find(staged));
+    return found ? line_.call(serving_, &Vfs::unlink, staged.dir, staged.name) : Status();
+}
+
+// A new file or link gets a temporary name first.
 Status Meeting::stage_and_replace(const Item& item, InodeId* copy) {
     const Name staged = staged_name(item);
-    const auto unstage = [&] {
-        return line_.call(serving_, &Vfs::unlink, staged.dir, staged.name);
-    };
-    if (const Status cleared = unstage(); cleared.code() != Errc::noent) LFS_TRY(cleared);
     if (item.kind == Item::link) {
         LFS_TRY(line_.call<Attr>(serving_, &Vfs::link, there(item.ino), staged.dir, staged.name));
     } else {
@@ -322,7 +329,7 @@ Status Meeting::stage_and_replace(const Item& item, InodeId* copy) {
         LFS_ASSIGN(*copy, copy_.make(from, staged.dir, staged.name));
     }
     Status renamed = rename_over(item, staged);
-    if (!renamed.is_ok()) ignore(unstage(), "the rename's error is the one to report");
+    if (!renamed.is_ok()) ignore(unstage(item), "the rename's error is the one to report");
     return renamed;
 }
 
@@ -368,6 +375,9 @@ Status Meeting::change(const Item& item, InodeId* copy) {
 }
 
 Status Meeting::carry_out(Item& item) {
+    // A killed run may have staged this item, even if it replaces nothing any more.
+    if ((item.kind == Item::make || item.kind == Item::link) && lost.removed.contains(item.at))
+        LFS_TRY(unstage(item));
     if (!item.conflict.empty()) return {};
     if (item.is_replaced) {
         if (!ledger_.taken().items.contains({item.ino, item.at}))
@@ -431,8 +441,10 @@ Status tell_items(Meeting& meeting, Reunion what, const wire::MirrorCut& common,
     const auto destroys = [](const Item& item) {
         return item.conflict.empty() && (item.kind == Item::remove || item.kind == Item::edit);
     };
-    if (what == Reunion::apply && std::ranges::any_of(items, destroys))
-        LFS_TRY(meeting.keep_previous_state(say));
+    std::string kept;
+    if (what == Reunion::apply && std::ranges::any_of(items, destroys)) {
+        LFS_ASSIGN(kept, meeting.keep_previous_state());
+    }
     uint64_t count = 0, conflicts = 0;
     for (const bool early_edits : {true, false}) {
         if (conflicts != 0) {
@@ -445,6 +457,8 @@ Status tell_items(Meeting& meeting, Reunion what, const wire::MirrorCut& common,
             if (is_conflict && early_edits) meeting.failed_edits.insert(item.ino);
         }
     }
+    if (!kept.empty())
+        say("the previous files stay in /.snap/" + kept + " until you delete that snapshot");
     const std::string earlier =
         meeting.earlier == 0 ? "" : fmt::format("; {} there already", meeting.earlier);
     say(fmt::format("{} after mirror snapshot {} of {}{}{}",

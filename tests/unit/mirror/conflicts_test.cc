@@ -19,7 +19,10 @@ struct Split {
                  lost,
                  since,
                  taken,
-                 [this](const Name& name) { return there[name]; },
+                 [this](const Name& name) {
+                     CHECK(!name.name.empty());
+                     return there[name];
+                 },
                  failed_edits))
             words.push_back(fmt::format(
                 "{} {}{}", kKinds[item.kind], item.ino.value, item.conflict.empty() ? "" : "!"));
@@ -144,6 +147,9 @@ TEST_CASE_FIXTURE(Split, "conflicts: a directory that cannot make way keeps all 
     lost.directories = {kOne, kTwo};
     since.added = {{{kOne, "new"}, kNew}};
     CHECK(weighed() == "remove 3!, move 5!, remove 4!");
+    lost.removed.erase(two);
+    lost.made = {kTwo};
+    CHECK(weighed() == "remove 3!, make 5!, remove 4!");
 }
 
 TEST_CASE_FIXTURE(Split, "conflicts: a file that the other site rewrote replaces nothing") {
