@@ -126,7 +126,9 @@ void InodeTable::before_change(const InodeRow& before, const InodeRow* after) {
     if (!after || (after->chunks == 0 && !after->is_dir())) return;
     if (after->parent != before.parent) notes_.inodes.emplace_back(ino, before.parent);
     if (after->is_dir()) return;
-    if (after->has(InodeFlags::kTrashed) != before.has(InodeFlags::kTrashed))
+    // No walk reaches an open file without a name.
+    const bool gains_name = before.nlink == 0 && after->nlink != 0;
+    if (gains_name || after->has(InodeFlags::kTrashed) != before.has(InodeFlags::kTrashed))
         notes_.inodes.emplace_back(ino, InodeId{});
     if (after->size > before.size) notes_.resized.push_back({ino, before.size, after->size});
 }

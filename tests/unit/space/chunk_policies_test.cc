@@ -159,6 +159,8 @@ TEST_CASE("due queue: a file that is renamed during a walk does not escape it") 
 TEST_CASE("due queue: a file that was in the trash during a walk is queued when it is restored") {
     Queue fs(3);
     fs.set(kRoot, kTrashName, "1d");
+    SUBCASE("closed") {}
+    SUBCASE("still open") { fs.opened = {fs.original}; }
     fs.unlink(kRoot, "original");
     fs.set(kRoot, kPolicyName, "replica:4");
     fs.drain();
