@@ -133,7 +133,11 @@ void Promises::probe(Watched& watched, Process& client, Nanos now) {
     }
     if (now - watched.asked > kQuick) watched.slow_at = now;
     if (leader_ == 0 || watched.in_since == 0) return;
-    const Nanos since = std::max({watched.asked, watched.in_since, leads_since_});
+    const Nanos since =
+        std::max({watched.asked, watched.in_since, leads_since_, watched.excused_at});
+    const bool is_removal = watched.home && !watched.there;
+    if (is_removal && now - since > kAnswer / 2 && client.vfs->status().dirty_bytes != 0)
+        watched.excused_at = now;
     if (now - since < kAnswer) return;
     cluster_.fail(fmt::format("{}: no answer about a name for {} s, though it reaches the leader",
                               client.name,

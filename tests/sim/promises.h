@@ -3,7 +3,8 @@
 //  - its session ends only if it was silent for long: dead, standing still, or cut
 //    off from the leader;
 //  - names and attributes are answered whatever chunkds do: a client in touch with a ready leader
-//    that stays one makes and removes a directory of its own, and never waits for long;
+//    that stays one makes and removes a directory of its own, and never waits for long. Only
+//    the removal may wait for unwritten data (A4);
 //  - data is read and written although one chunkd is away, if nothing else is wrong
 //    (`one-chunkd-away`).
 // single-thread: the simulation.
@@ -38,7 +39,8 @@ private:
         bool there = false;
         bool asking = false;
         Nanos asked = 0;
-        Nanos slow_at = 0;  // when one was last seen to take long
+        Nanos slow_at = 0;     // when one was last seen to take long
+        Nanos excused_at = 0;  // when a removal was last seen behind unwritten data
         Lifetime lifetime;
     };
     void touch(Watched& watched, const Process& client, Nanos now);
