@@ -14,6 +14,7 @@ using client::Opened;
 
 constexpr uint64_t kQuotaBytes = uint64_t{400} << 20, kQuotaInodes = 7;
 constexpr uint64_t kStride = uint64_t{16} << 20;  // a byte at the end of each
+constexpr Nanos kTrashTime = 6 * kSecond;         // more than any two clocks differ
 
 // Each client has a directory below the quota, and one beside it from which files are moved in.
 // With `of_group` the quota is a group's, and a file is given to that group before it moves.
@@ -132,7 +133,7 @@ public:
     Trasher(Cluster& cluster, size_t client, Prng random, Kept& kept, bool is_brief)
         : Keeper(cluster, client, random, kept, "trasher"),
           young_files_(is_brief ? kFiles : 2),
-          trash_time_((is_brief ? 1 : 6) * kSecond) {}
+          pause_max_(2 * (is_brief ? kSecond : kTrashTime)) {}
 
 private:
     static constexpr int kFiles = 7;
@@ -172,7 +173,7 @@ private:
         };
         make_directory(kRootInode, home_, [=, this](InodeId dir) {
             dir_ = dir;
-            set_rule(dir, kTrashName, span_text(trash_time_), [=, this] {
+            set_rule(dir, kTrashName, span_text(kTrashTime), [=, this] {
                 open_or_create(dir, std::to_string(made_), fill);
             });
         });
@@ -181,7 +182,7 @@ private:
     void remove(const std::string& name, InodeId ino) {
         // The clocks of two leaders may differ, so only an entry that is missing at once is wrong.
         const auto removed = [=, this, began = loop_.now()](const Status&) {
-            soon(random_.chance(1, 2) ? kMillisecond : 2 * trash_time_,
+            soon(random_.chance(1, 2) ? kMillisecond : pause_max_,
                  [=, this] { file_ != 0 ? read_open() : restore(name, ino, began); });
         };
         vfs_.unlink({}, dir_, name, then("unlink", removed));
@@ -204,9 +205,7 @@ private:
             const auto read = [this](const Result<Bytes>& bytes) {
                 *bytes == text_ ? begin() : fail("a restored file has changed");
             };
-            soon(2 * trash_time_, [=, this] {
-                read_file(ino, {0, text_.size()}, then("read", read));
-            });
+            soon(pause_max_, [=, this] { read_file(ino, {0, text_.size()}, then("read", read)); });
         };
         const auto listed = [=, this](const Result<client::DirPage>& hours) {
             if (hours->entries.back().name == "..") return back(Status(Errc::noent));
@@ -224,7 +223,7 @@ private:
     }
 
     const int young_files_;
-    const Nanos trash_time_;
+    const Nanos pause_max_;
     const std::string home_ = fmt::format("bin{}", random_.next());
     const Bytes text_ =
         Bytes(random_.chance(1, 2) ? 100 : 9'000, static_cast<uint8_t>(1 + client_));
