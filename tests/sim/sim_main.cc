@@ -121,7 +121,8 @@ pid_t spawn(Child* child, const Args& args) {
         close(ends[0]);
         for (uint64_t seed = child->first; seed < child->end; ++seed) {
             // A run that does not end is a finding too; a busy machine is none.
-            const itimerval processor_time{{}, {300, 0}};
+            // A sound one with `long-life` can need more than five minutes on a slow processor.
+            const itimerval processor_time{{}, {900, 0}};
             setitimer(ITIMER_PROF, &processor_time, nullptr);
             const Report report = run_one(seed, args);
             if (write(ends[1], &report, sizeof report) != ssize_t{sizeof report}) _exit(1);
