@@ -44,8 +44,11 @@ void ClassWatch::tick() {
     }
 }
 
-// Redundancy comes before class: each free server with flash is in a zone with more of the copies.
-static bool is_kept_by_zone(Cluster& cluster, const std::vector<NodeId>& holders, NodeId node) {
+// Redundancy comes before class: each free server with flash is in a zone with more of the copies,
+// or a stripe is wider than the servers with flash.
+static bool is_kept_by_redundancy(Cluster& cluster,
+                                  const std::vector<NodeId>& holders,
+                                  NodeId node) {
     std::map<NodeId, std::string> zones;
     for (const metad::NodeRow& row : cluster.leader()->state().nodes()) zones[row.id] = row.zone;
     const auto others_in = [&](const std::string& zone) {
@@ -60,7 +63,7 @@ static bool is_kept_by_zone(Cluster& cluster, const std::vector<NodeId>& holders
                 return false;
         }
     }
-    return !zones.at(node).empty();
+    return !zones.at(node).empty() || holders.size() > cluster.shape().with_flash;
 }
 
 std::string ClassWatch::misplaced() {
@@ -80,7 +83,7 @@ std::string ClassWatch::misplaced() {
             const store::ChunkStore* chunks = running_store(*cluster_.of(node.value));
             const StorageClass on = chunks ? chunks->class_of(stored_id(row)) : StorageClass();
             if (!on || !row.storage_class || on == row.storage_class) continue;
-            if (row.storage_class == kSsd && is_kept_by_zone(cluster_, row.holders(), node))
+            if (row.storage_class == kSsd && is_kept_by_redundancy(cluster_, row.holders(), node))
                 continue;
             return fmt::format("chunk {} is on {} at node {}, under {}",
                                row.id.value,
