@@ -114,7 +114,7 @@ struct Succession {
         });
     }
     Opened recorded(const std::string& name) {
-        const Opened file = *mount->open(mount->written(name, pattern(1, 100'000)));
+        Opened file = *mount->open(mount->written(name, pattern(1, 100'000)));
         REQUIRE(mount->fsync(file.handle).is_ok());
         ledger->opened(file.handle);
         ledger->synced(file.attr.ino);
