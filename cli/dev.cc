@@ -228,7 +228,7 @@ bool stop_daemons(const std::vector<DevDaemon>& daemons, const std::string& role
         }
     }
     for (const auto& [pid, daemon] : running) {
-        if (end_process(pid, kStopPatience)) {
+        if (wait_or_kill(pid, kStopPatience)) {
             unlink(daemon->pid_file.c_str());
         } else {
             std::fprintf(stderr,

@@ -168,7 +168,11 @@ bool wait_for_end(pid_t pid, Nanos patience) {
 
 bool end_process(pid_t pid, Nanos patience) {
     if (kill(pid, SIGTERM) != 0 && errno == ESRCH) return true;
-    kill(pid, SIGCONT);  // a stopped one would never see it
+    return wait_or_kill(pid, patience);
+}
+
+bool wait_or_kill(pid_t pid, Nanos patience) {
+    kill(pid, SIGCONT);  // a stopped one would never see its SIGTERM
     if (wait_for_end(pid, patience)) return true;
     kill(pid, SIGKILL);
     return wait_for_end(pid, 10 * kSecond);

@@ -39,6 +39,8 @@ bool is_alive(pid_t pid);  // zombies are not
 bool wait_for_end(pid_t pid, Nanos patience);
 // SIGTERM, wait, SIGKILL, wait. False if it lives on.
 bool end_process(pid_t pid, Nanos patience);
+// The same for a process that has had its SIGTERM. A second one would make a daemon exit uncleanly.
+bool wait_or_kill(pid_t pid, Nanos patience);
 
 // CLOCK_BOOTTIME: for deadlines of commands.
 Nanos time_now();
