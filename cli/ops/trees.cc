@@ -109,7 +109,9 @@ ApiAnswer work_through(Call& call, ApiRequest request) {
         is_repeat |= part.is_repeat;
         for (const char* key : {"done", "left_out"})
             all.set(key, all[key].number() + part.json[key].number());
-        if (!part.json["why"].is_null()) all.set("why", part.json["why"]);
+        for (const char* key : {"why", "removed_at"}) {
+            if (!part.json[key].is_null()) all.set(key, part.json[key]);
+        }
         if (part.json["next"].is_null()) return {200, all, {}, is_repeat};
         request.arguments.set("after", part.json["next"]);
     }
@@ -187,6 +189,8 @@ int restore_trash(Call& call) {
         if (answer.is_repeat)
             line += "   the request was interrupted; to see what is left: lumeofs trash list\n";
         if (all["left_out"].number() == 0) return line;
+        if (all["done"].number() != 0 && !all["removed_at"].is_null())
+            line += format("   from the deletion of {}\n", printable(all["removed_at"].text()));
         return line + format("left in the trash: {} ({})\n   next: lumeofs trash list\n",
                              all["left_out"].number(),
                              all["why"].is_null() ? "their names are in use"

@@ -134,6 +134,8 @@ struct Work : std::enable_shared_from_this<Work> {
     void answer(bool at_end) const {
         if (at_end && last == 0 && otherwise) return done(*otherwise);
         Json out = {{"done", count}, {"left_out", left_out}, {"why", Json::unless_empty(why)}};
+        if (at_end && last != 0 && since == 0)
+            out.set("removed_at", date_text(static_cast<Nanos>(last)));
         const std::string rest = keeps_since ? fmt::format(":0:0:{}", since) : "";
         done({200,
               out.set("next", at_end ? Json() : Json(fmt::format("{}:{}{}", cursor, last, rest)))});

@@ -79,6 +79,22 @@ TEST_CASE("trash: a deletion that took minutes is restored whole, although repli
     for (uint32_t i = 0; i <= kFiles; ++i) REQUIRE(t.b.at(path(i)).is_ok() == (i != 0));
 }
 
+TEST_CASE("trash: a restore that passes over a deletion says which one it has undone") {
+    SnapshotCluster t(1, 1);
+    REQUIRE(t.cluster.admin({"PUT", "/trash/time", {{"path", "/"}, {"keep", "1d"}}}).is_ok());
+    for (const char* path : {"/top/older", "/top/newer"}) {
+        REQUIRE(t.a.put(path, {1}).is_ok());
+        t.cluster.run_for(2 * kMinute);
+        REQUIRE(t.a.remove(path).is_ok());
+        REQUIRE(t.a.sync_all().is_ok());
+    }
+    REQUIRE(t.a.put("/top/newer", {2}).is_ok());
+    const Json older = t.cluster.admin({"GET", "/trash", {{"path", "/top/older"}}}).json;
+    const Json result = t.cluster.admin({"POST", "/trash/restore", {{"path", "/top"}}}).json;
+    CHECK(result["left_out"].number() == 1);
+    CHECK(result["removed_at"].text() == older["items"].items().at(0)["removed_at"].text());
+}
+
 TEST_CASE("trash: a late repeat restores exactly what was prepared") {
     SnapshotCluster t(1, 1);
     REQUIRE(t.cluster.admin({"PUT", "/trash/time", {{"path", "/"}, {"keep", "1d"}}}).is_ok());
