@@ -459,6 +459,7 @@ ClientStatus Mount::status() const {
     status.open_inodes = inodes_.all().size();
     status.open_handles = inodes_.handles().size();
     status.dirty_bytes = flusher_.dirty_bytes();
+    status.has_closed_data = acks_.has_closed_data();
     status.cached_bytes = cache_budget_->bytes();
     status.metadata_bytes = metadata_budget_.bytes();
     status.metadata_evicted_bytes = metadata_budget_.evicted_bytes();

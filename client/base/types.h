@@ -336,6 +336,7 @@ struct ClientStatus {
     uint64_t open_handles = 0;
     uint64_t leases = 0;
     uint64_t dirty_bytes = 0;
+    bool has_closed_data = false;  // uncommitted; a removal waits for it (A4)
     uint64_t cached_bytes = 0;
     uint64_t metadata_bytes = 0;          // in the caches of MetadataBudget
     uint64_t metadata_evicted_bytes = 0;  // ever

@@ -15,6 +15,10 @@ bool EarlyAcks::Closed::is_settled() const {
            (inode->held && inode->held->attr.nlink == 0);
 }
 
+bool EarlyAcks::has_closed_data() const {
+    return !std::ranges::all_of(closed_, &Closed::is_settled);
+}
+
 void EarlyAcks::forget_committed() {
     while (!closed_.empty() && closed_.front().is_settled()) closed_.pop_front();
 }

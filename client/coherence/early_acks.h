@@ -37,6 +37,7 @@ public:
     // Calls `then` when the present entries of the name log are committed or dropped.
     void after_log(const Task& then);
 
+    bool has_closed_data() const;  // that is not committed
     void forget_committed();
 
 private:

@@ -136,7 +136,7 @@ void Promises::probe(Watched& watched, Process& client, Nanos now) {
     const Nanos since =
         std::max({watched.asked, watched.in_since, leads_since_, watched.excused_at});
     const bool is_removal = watched.home && !watched.there;
-    if (is_removal && now - since > kAnswer / 2 && client.vfs->status().dirty_bytes != 0)
+    if (is_removal && now - since > kAnswer / 2 && client.vfs->status().has_closed_data)
         watched.excused_at = now;
     if (now - since < kAnswer) return;
     cluster_.fail(fmt::format("{}: no answer about a name for {} s, though it reaches the leader",

@@ -4,7 +4,7 @@
 //    off from the leader;
 //  - names and attributes are answered whatever chunkds do: a client in touch with a ready leader
 //    that stays one makes and removes a directory of its own, and never waits for long. Only
-//    the removal may wait for unwritten data (A4);
+//    the removal may wait for the data of closed files (A4);
 //  - data is read and written although one chunkd is away, if nothing else is wrong
 //    (`one-chunkd-away`).
 // single-thread: the simulation.
