@@ -36,7 +36,8 @@ public:
     Status read(Site& site, uint64_t from, uint64_t to, Changes* changes);
     Status read_serving(uint64_t common);
     Status open_ledger(const wire::MirrorCut& last, bool to_write);
-    Result<std::string> keep_previous_state();  // the snapshot's name
+    // The snapshot's name. Unless `is_needed`, only if an earlier run has taken it.
+    Result<std::string> keep_previous_state(bool is_needed);
     Status find_alike();
     Status check_earlier_edits();
     Result<std::vector<Item>> weigh_lost(bool against_serving);
@@ -126,8 +127,18 @@ Status Meeting::read_serving(uint64_t common) {
 
 // Nothing shows which changes belong together: the deletion of `f` may succeed, and `f.gz` be
 // unreadable. A merge destroys only what the common cut had, so one snapshot serves all its runs.
-Result<std::string> Meeting::keep_previous_state() {
+Result<std::string> Meeting::keep_previous_state(bool is_needed) {
     std::string name = fmt::format("before-merge-{}", merge_id_);
+    if (!is_needed) {
+        const Result<Attr> found = line_.wait<Attr>([&](auto done) {
+            const InodeId all =
+                serving_.meta().views.number({wire::kSnapshotsView, kRootInode, kRootInode});
+            serving_.vfs().lookup({}, all, name, done);
+        });
+        if (found.code() == Errc::noent) return std::string();
+        LFS_TRY(found);
+        return name;
+    }
     const Status made = order_snapshot<wire::MakeSnapshotT>(name).status();
     if (made.code() != Errc::exist) LFS_TRY(made.with_context("taking the snapshot " + name));
     return name;
@@ -343,13 +354,16 @@ Status Meeting::move(const Item& item) {
     }
     LFS_TRY(note_attempt(item));
     const uint32_t flags = item.displaces ? RENAME_EXCHANGE : RENAME_NOREPLACE;
-    return line_.call(serving_,
-                      &Vfs::rename,
-                      item.now.dir,
-                      item.now.name,
-                      there(item.at.dir),
-                      item.at.name,
-                      flags);
+    const Status moved = line_.call(serving_,
+                                    &Vfs::rename,
+                                    item.now.dir,
+                                    item.now.name,
+                                    there(item.at.dir),
+                                    item.at.name,
+                                    flags);
+    return moved.code() == Errc::inval && item.is_directory
+               ? Status(Errc::conflict, "it would be inside itself there")
+               : moved;
 }
 
 Status Meeting::change(const Item& item, InodeId* copy) {
@@ -376,8 +390,13 @@ Status Meeting::change(const Item& item, InodeId* copy) {
 
 Status Meeting::carry_out(Item& item) {
     // A killed run may have staged this item, even if it replaces nothing any more.
-    if ((item.kind == Item::make || item.kind == Item::link) && lost.removed.contains(item.at))
-        LFS_TRY(unstage(item));
+    if ((item.kind == Item::make || item.kind == Item::link) && lost.removed.contains(item.at)) {
+        Status cleared = unstage(item);
+        if (cleared.code() == Errc::timedout) return cleared;
+        if (!cleared.is_ok() && item.conflict.empty())
+            item.conflict =
+                fmt::format("cannot remove {}: {}", staged_name(item).name, words_of(cleared));
+    }
     if (!item.conflict.empty()) return {};
     if (item.is_replaced) {
         if (!ledger_.taken().items.contains({item.ino, item.at}))
@@ -442,8 +461,8 @@ Status tell_items(Meeting& meeting, Reunion what, const wire::MirrorCut& common,
         return item.conflict.empty() && (item.kind == Item::remove || item.kind == Item::edit);
     };
     std::string kept;
-    if (what == Reunion::apply && std::ranges::any_of(items, destroys)) {
-        LFS_ASSIGN(kept, meeting.keep_previous_state());
+    if (what == Reunion::apply) {
+        LFS_ASSIGN(kept, meeting.keep_previous_state(std::ranges::any_of(items, destroys)));
     }
     uint64_t count = 0, conflicts = 0;
     for (const bool early_edits : {true, false}) {

@@ -111,7 +111,10 @@ Result<bool> Rounds::move() {
         LFS_ASSIGN(views[at], line_.view(*sites_[at]));
         if (views[0].program != report_.program) return false;
     }
+    is_split_ = std::ranges::any_of(
+        views, [](const auto& view) { return view.state->role == wire::MirrorRole::deposed; });
     const Move next = next_move(views, is_warm_);
+    is_split_ |= next.kind == Move::step && next.order.verb == wire::MirrorVerb::depose;
     const wire::MirrorVerb verb = next.order.verb;
     const bool is_wished =
         views[0].wish != wire::MirrorWish::none || views[1].wish != wire::MirrorWish::none;
@@ -151,7 +154,7 @@ Result<bool> Rounds::move() {
 void Rounds::make_one() {
     const Result<bool> moved = move();
     set_trouble(moved ? "" : words_of(moved.status()));
-    log_trouble(trouble_);
+    log_trouble(moved && is_split_ ? "the sites are split" : trouble_);
     if (!moved) check_volume();
     if (!moved || !*moved) line_.pause(moved ? kRest : kBeat);
 }

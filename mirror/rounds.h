@@ -31,6 +31,7 @@ private:
     const std::array<Site*, 2> sites_{&line_.home, &line_.away};
     bool is_warm_ = false, is_volume_gone_ = false;
     std::string trouble_, logged_trouble_;
+    bool is_split_ = false;
     std::string checked_refusal_;
     // These belong to the loop.
     wire::MirrorReportT report_;
