@@ -6,14 +6,14 @@
 #include "common/base/checksum.h"
 #include "common/base/log.h"
 #include "common/wire/codec.h"
+#include "common/wire/lost_pages.h"
 
 namespace lumeofs::chunkd {
 
 namespace {
 
 constexpr Nanos kReportEvery = 3600 * kSecond;
-constexpr size_t kLostNamed = 4'096;     // chunks in a heartbeat
-constexpr size_t kDisplacedNamed = 128;  // likewise; the leader queues them in one command
+constexpr size_t kDisplacedNamed = 128;  // in a heartbeat; the leader queues them in one command
 
 uint64_t class_layout(const std::vector<std::unique_ptr<wire::DiskInfoT>>& disks) {
     uint64_t sum = 0;
@@ -112,16 +112,15 @@ void MetadDuties::fill_heartbeat(wire::HeartbeatT* beat) {
     beat->lost_chunks = driver_.lost_chunks().size();
     // A chunk that awaits a disk is named but not counted. The count raises CHUNKS_LOST; the name
     // makes metad keep the replicas of former members, and search them.
-    for (const auto* chunks : {&driver_.lost_chunks(), &driver_.chunks_awaiting_disk()}) {
-        for (ChunkId chunk : *chunks) {
-            if (beat->lost.size() == kLostNamed) break;
-            beat->lost.push_back(chunk.value);
-        }
-    }
+    wire::fill_lost_page(
+        {&driver_.lost_chunks(), &driver_.chunks_awaiting_disk()}, lost_answered_, beat);
+    if (!driver_.format().has(Feature::lost_pages)) beat->lost_through = 0;
+    lost_sent_ = beat->lost_through;
 }
 
 void MetadDuties::on_beat(const wire::HeartbeatReplyT& reply) {
     if (names_displaced_) displaced_.clear();
+    lost_answered_ = lost_sent_;
     driver_.set_format(reply.format);
     cluster_offset_ = reply.cluster_time_ns - loop_.now();
     // Another leader knows nothing of what we hold.

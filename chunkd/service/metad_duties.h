@@ -56,6 +56,7 @@ private:
     std::vector<ChunkId> displaced_;  // until a heartbeat that names them is answered
     bool names_displaced_ = false;    // the last heartbeat
     Nanos displaced_due_ = 0;
+    uint64_t lost_sent_ = 0, lost_answered_ = 0;  // where those pages of lost chunks end
     HoldingsReport report_;
     std::unique_ptr<GroupDuties> group_;
 };

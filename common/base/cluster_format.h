@@ -52,6 +52,7 @@ enum class Feature : uint32_t {
     key_replacement = 3,        // a session can continue with the key that replaces its own
     last_changes = 3,           // an inode records the session that changed it last
     logged_acls = 3,            // a batch can set and remove ACLs
+    lost_pages = 3,             // successive heartbeats name all lost chunks
     retired_metad_keys = 3,     // the key generation that a former metad holds is recorded
     due_queue = 3,              // chunks that may not match their policy are queued
     orphan_holders = 3,         // the sessions that hold an unlinked file are recorded

@@ -34,7 +34,7 @@ struct MetadService::Leadership {
                const ServiceSettings& settings,
                Prng prng)
         : leader(std::make_shared<Leader>(loop, consensus, state, settings, prng)),
-          configs(*leader),
+          configs(*leader, [this](const ChunkRow& row) { return copies.awaits_check(row); }),
           sessions(*leader, configs),
           marks(*leader, configs),
           copies(*leader, configs),

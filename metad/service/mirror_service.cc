@@ -69,25 +69,39 @@ Status MirrorService::prepare(SessionId asker, wire::MirrorStepT* step) {
     return {};
 }
 
-bool MirrorService::examines_all_losses() const {
-    for (const NodeRow& row : leader_.node_rows()) {
-        if (!leader_.nodes.usable(row.id)) continue;
-        const auto& node = leader_.nodes.at(row.id);
-        if (node.lost_chunks > node.lost.size()) return false;
+MirrorService::Losses MirrorService::losses() const {
+    const LostPage page = lost_page({});
+    if (!page.pieces.empty()) return Losses::in_files;
+    for (const auto& [id, node] : leader_.nodes) {
+        if (leader_.nodes.usable(id) && !node.names_all_lost) return Losses::too_many;
     }
-    return leader_.nodes.lost_chunks().size() + housekeeper_.shards().lost().size() <= kLooksMax;
+    return page.last ? Losses::too_many : Losses::none;
 }
 
-std::vector<wire::MirrorPieceT> MirrorService::lost_pieces() const {
-    std::set<ChunkId> lost = leader_.nodes.lost_chunks();
-    lost.insert(housekeeper_.shards().lost().begin(), housekeeper_.shards().lost().end());
-    std::vector<wire::MirrorPieceT> pieces;
+MirrorService::LostPage MirrorService::lost_page(ChunkId after) const {
+    std::set<ChunkId> lost = leader_.nodes.lost_chunks(after, kLooksMax + 1);
+    const std::set<ChunkId>& stripes = housekeeper_.shards().lost();
+    const auto first = stripes.upper_bound(after);
+    lost.insert(first, std::ranges::next(first, kLooksMax + 1, stripes.end()));
+    LostPage page;
     size_t looks = 0;
-    for (ChunkId chunk : lost) {
-        if (pieces.size() == kPiecesMax || looks++ == kLooksMax) break;
-        if (const auto piece = leader_.state.piece_with(chunk)) pieces.push_back(*piece);
+    for (const ChunkId chunk : lost) {
+        if (page.pieces.size() == kPiecesMax || looks++ == kLooksMax) return page;
+        const auto stripe = stripes.contains(chunk) ? leader_.state.stripe(chunk) : std::nullopt;
+        if (const auto piece = leader_.state.piece_with(stripe ? stripe->chunk : chunk))
+            page.pieces.push_back(*piece);
+        page.last = chunk;
     }
-    return pieces;
+    page.last = {};
+    return page;
+}
+
+// Each cut takes the next page, so chunks that cannot be repaired hold up no others.
+std::vector<wire::MirrorPieceT> MirrorService::pieces_to_repair(uint64_t stage) {
+    if (std::exchange(repair_stage_, stage) != stage) repair_after_ = repair_last_;
+    LostPage page = lost_page(repair_after_);
+    repair_last_ = page.last;
+    return std::move(page.pieces);
 }
 
 wire::MirrorViewT MirrorService::view() {
@@ -122,7 +136,7 @@ Result<Bytes> MirrorService::answer(SessionId asker, const wire::AskMirrorT& ask
         if (const uint32_t pages = answer.state->pages; pages > 0)
             answer.resume = leader_.state.staged_page(pages - 1).rest;
         if (answer.state->stage != 0 && answer.state->pages == 0) {
-            for (const wire::MirrorPieceT& piece : lost_pieces())
+            for (const wire::MirrorPieceT& piece : pieces_to_repair(answer.state->stage))
                 answer.lost.push_back(std::make_unique<wire::MirrorPieceT>(piece));
         }
     } else if (question->report->program == report_.program || !hears_program()) {

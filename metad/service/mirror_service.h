@@ -39,15 +39,23 @@ public:
     // --- for administrators
     void order(wire::MirrorVerb verb, const NamespaceService::OwnDone& done);
     void wish(wire::MirrorWish wish);
-    std::vector<wire::MirrorPieceT> lost_pieces() const;  // as many as one cut brings again
-    // False: lost chunks that only snapshots hold may hide those of files from lost_pieces().
-    bool examines_all_losses() const;
+    // `too_many`: lost chunks that only snapshots hold may hide those of files.
+    enum class Losses { none, in_files, too_many };
+    Losses losses() const;
     const wire::MirrorReportT& report() const { return report_; }  // the last one
     Nanos silent_for() const { return leader_.loop.now() - std::max(heard_, leader_.since); }
     bool hears_program() const { return heard_ != 0 && silent_for() < kReportCounts; }
 
 private:
-    static constexpr size_t kPiecesMax = 1'024, kLooksMax = 8 * kPiecesMax;  // of lost_pieces()
+    static constexpr size_t kPiecesMax = 1'024, kLooksMax = 8 * kPiecesMax;  // in a LostPage
+
+    // As many lost pieces of files as one cut copies again.
+    struct LostPage {
+        std::vector<wire::MirrorPieceT> pieces;
+        ChunkId last;  // that was examined; 0: there are no more
+    };
+    LostPage lost_page(ChunkId after) const;
+    std::vector<wire::MirrorPieceT> pieces_to_repair(uint64_t stage);
 
     Status check_right(SessionId asker);
     wire::MirrorViewT view();
@@ -61,6 +69,8 @@ private:
     Housekeeper& housekeeper_;
     bool applying_ = false;  // a step is on its way
     bool has_evicted_ = false;
+    uint64_t repair_stage_ = 0;
+    ChunkId repair_after_, repair_last_;  // the page of that stage
     Nanos space_checked_at_ = 0, worked_at_ = leader_.since;
     wire::MirrorReportT report_;
     Nanos heard_ = 0;

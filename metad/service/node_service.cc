@@ -10,6 +10,7 @@
 #include "common/base/planted_bug.h"
 #include "common/base/words.h"
 #include "common/wire/codec.h"
+#include "common/wire/lost_pages.h"
 #include "metad/service/chunks/class_placement.h"
 #include "metad/service/chunks/copy_checks.h"
 #include "metad/service/leader/addresses.h"
@@ -77,8 +78,8 @@ void note_figures(const wire::HeartbeatT& op, LiveNode* node) {
     node->class_layout = op.class_layout;
     node->lost_chunks = op.lost_chunks;
     node->damaged_copies = op.damaged_copies;
-    node->lost = op.lost;
-    std::sort(node->lost.begin(), node->lost.end());
+    wire::merge_lost_page(op, &node->lost);
+    node->names_all_lost = wire::names_all_lost(op);
     node->disks.clear();
     for (const auto& disk : op.disks) node->disks.push_back(*disk);
     node->slow_chunks = op.slow_chunks;

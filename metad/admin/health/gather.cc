@@ -4,6 +4,7 @@
 #include <span>
 
 #include "common/base/words.h"
+#include "common/wire/lost_pages.h"
 #include "metad/admin/health/quota_states.h"
 #include "metad/admin/health/storage_classes.h"
 #include "metad/jobs/base/paths.h"
@@ -185,6 +186,7 @@ std::set<ChunkId> unreadable_chunks(const Leader& leader, const std::map<std::st
 void count_chunks_on_missing_disks(const Leader& leader, Facts* facts) {
     uint64_t waiting = 0;
     for (const auto& [id, node] : leader.nodes) {
+        if (node.lost_chunks >= wire::kLostPerBeat) continue;  // the names lag behind the count
         if (leader.nodes.usable(id) && node.lost.size() > node.lost_chunks)
             waiting += node.lost.size() - node.lost_chunks;
     }
@@ -193,8 +195,10 @@ void count_chunks_on_missing_disks(const Leader& leader, Facts* facts) {
 }
 
 void name_damaged_files(const LeaderParts& at, DamagedFiles& damaged, Paths& paths, Facts* facts) {
-    std::set<ChunkId> lost = at.leader.nodes.lost_chunks();
-    lost.insert(at.shards.lost().begin(), at.shards.lost().end());
+    constexpr size_t kExamples = 100;
+    std::set<ChunkId> lost = at.leader.nodes.lost_chunks({}, kExamples);
+    const std::set<ChunkId>& stripes = at.shards.lost();
+    lost.insert(stripes.begin(), std::ranges::next(stripes.begin(), kExamples, stripes.end()));
     facts->lost_files = damaged.lost.names(lost, paths);
     const std::vector<ChunkId>& missing = facts->count.missing;
     facts->missing_files = damaged.missing.names({missing.begin(), missing.end()}, paths);

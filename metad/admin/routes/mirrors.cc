@@ -96,17 +96,18 @@ void wish_to_serve(Office& at, wire::MirrorWish wish, const ApiDone& done, bool 
         return refuse(facts.trouble + ". `mirror promote --force` is only for a site that is lost",
                       "lumeofs explain MIRROR_STOPPED");
     }
-    if (!at.parts.mirror.lost_pieces().empty()) {
+    const MirrorService::Losses losses = at.parts.mirror.losses();
+    if (losses == MirrorService::Losses::in_files) {
         return refuse(
             "this site has lost data. The next mirror snapshots restore it if the other site has "
             "it",
             "lumeofs status");
     }
-    if (!at.parts.mirror.examines_all_losses()) {
+    if (losses == MirrorService::Losses::too_many) {
         return refuse(
-            "this site's snapshots have lost so many chunks that the mirror cannot find those of "
-            "its files. Delete those snapshots",
-            "lumeofs snapshot list");
+            "this site has too many lost chunks to check its files. Wait while the mirror repairs "
+            "them. If the number stops falling, delete the snapshots that have lost data",
+            "lumeofs status");
     }
     const wire::MirrorReportT& report = at.parts.mirror.report();
     if (wish == wire::MirrorWish::promote && !report.other_is_fenced)

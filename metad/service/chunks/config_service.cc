@@ -201,7 +201,7 @@ std::vector<uint64_t> ConfigService::surplus_copies(const ChunkRow& row, size_t 
 // All members have been here for a while, and whoever of them has lost something has said so by
 // now. Else what looks like a copy too many may be the last one.
 bool ConfigService::members_are_sure(const ChunkRow& row) const {
-    return !leader_.nodes.is_lost(row) &&
+    return !leader_.nodes.may_be_lost(row) && !(awaits_check_ && awaits_check_(row)) &&
            std::all_of(row.members.begin(), row.members.end(), [this](NodeId id) {
                return leader_.nodes.usable(id) &&
                       leader_.loop.now() - leader_.nodes.at(id).here_since >= kSurplusKept;

@@ -24,7 +24,10 @@ namespace lumeofs::metad {
 
 class ConfigService {
 public:
-    explicit ConfigService(Leader& leader) : leader_(leader) {}
+    // A member may lack its replica, and the primary has not checked that yet.
+    using AwaitsCheck = std::function<bool(const ChunkRow&)>;
+    explicit ConfigService(Leader& leader, AwaitsCheck awaits_check = {})
+        : leader_(leader), awaits_check_(std::move(awaits_check)) {}
 
     // A client could not use `report.node` for the chunk. Answers with the grant to use now: at
     // once if the configuration is newer than the client's or the node is well, else when the
@@ -108,6 +111,7 @@ private:
     void write_off_surplus();
 
     Leader& leader_;
+    AwaitsCheck awaits_check_;
     std::multiset<std::pair<ChunkId, Epoch>>
         unseen_;  // changes of that epoch without an answer yet
     std::vector<Wait> waits_;

@@ -40,6 +40,13 @@ void CopyChecks::reported(const wire::ChunkReportT& report) {
     tick();
 }
 
+bool CopyChecks::awaits_check(const ChunkRow& row) const {
+    return may_lack(row.id) || std::ranges::any_of(row.members, [this](NodeId id) {
+               const LiveNode* node = leader_.nodes.find(id);
+               return !node || !node->holdings_reported;
+           });
+}
+
 void CopyChecks::look() {
     for (size_t rows_left = kRowsPerTurn;
          !pages_.empty() && rows_left >= kRowsAtOnce && missing_.size() < kChecksMax;

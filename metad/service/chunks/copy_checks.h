@@ -38,6 +38,7 @@ public:
     void done(NodeId primary, ChunkId chunk, uint64_t order);
     size_t pending() const { return missing_.size(); }
     bool may_lack(ChunkId chunk) const { return !pages_.empty() || missing_.contains(chunk); }
+    bool awaits_check(const ChunkRow& row) const;  // also if a member has not reported yet
 
 private:
     struct Page {

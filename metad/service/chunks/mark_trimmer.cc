@@ -129,6 +129,7 @@ void MarkTrimmer::tick_soon() {
 // written off.
 std::optional<wire::ConfigChangeT> MarkTrimmer::without_lost(const ChunkRow& row) const {
     if (!leader_.nodes.usable(row.members[0])) return configs_.promotion(row);
+    if (leader_.nodes.is_lost(row)) return {};  // one of them may have the last replica
     wire::ConfigChangeT change = change_of(row);
     for (NodeId node : row.absent) {
         if (!leader_.nodes.may_serve(node)) change.written_off.push_back(node.value);

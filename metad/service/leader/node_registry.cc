@@ -75,11 +75,22 @@ bool NodeRegistry::is_lost(const ChunkRow& row) const {
                primary->second.lost.begin(), primary->second.lost.end(), row.id.value);
 }
 
-std::set<ChunkId> NodeRegistry::lost_chunks() const {
+bool NodeRegistry::may_be_lost(const ChunkRow& row) const {
+    const auto primary = nodes_.find(row.members[0]);
+    return is_lost(row) || (primary != nodes_.end() && !primary->second.names_all_lost);
+}
+
+std::set<ChunkId> NodeRegistry::lost_chunks(ChunkId after, size_t most) const {
     std::set<ChunkId> lost;
     for (const auto& [id, node] : nodes_) {
         if (!usable(id)) continue;
-        for (uint64_t chunk : node.lost) lost.insert(ChunkId{chunk});
+        for (auto at = std::ranges::upper_bound(node.lost, after.value); at != node.lost.end();
+             ++at) {
+            lost.insert(ChunkId{*at});
+            if (lost.size() <= most) continue;
+            const ChunkId dropped = lost.extract(std::prev(lost.end())).value();
+            if (dropped.value == *at) break;
+        }
     }
     return lost;
 }

@@ -50,7 +50,8 @@ struct LiveNode {
     uint64_t chunks = 0;
     uint64_t lost_chunks = 0;
     uint64_t damaged_copies = 0;
-    std::vector<uint64_t> lost;  // the first of them, ascending
+    std::vector<uint64_t> lost;  // those that it has named, ascending
+    bool names_all_lost = true;  // in each heartbeat; otherwise `lost` may lag
     std::vector<wire::DiskInfoT> disks;
     std::vector<uint64_t> slow_chunks;  // recently written on a disk that keeps stalling
     bool slow = false;                  // all its disks do, or the host
@@ -113,7 +114,10 @@ public:
     bool knows_removed(NodeId id, ChunkId chunk) const;
     // Its primary has found that no member has all that was written.
     bool is_lost(const ChunkRow& row) const;
-    std::set<ChunkId> lost_chunks() const;  // as far as their primaries name them
+    // Also if the primary may not have named it yet. Ask this before deleting a replica (I42).
+    bool may_be_lost(const ChunkRow& row) const;
+    // The lowest that usable primaries have named.
+    std::set<ChunkId> lost_chunks(ChunkId after, size_t most) const;
 
 private:
     Loop& loop_;

@@ -128,17 +128,19 @@ std::optional<wire::ConfigChangeT> Housekeeper::seek_holder(const ChunkRow& row)
 
 // Of all lost chunks, however many members they have: all of those may have lost it.
 void Housekeeper::seek_holders(std::vector<wire::ConfigChangeT>* changes) {
-    const std::set<ChunkId> lost = leader_.nodes.lost_chunks();
-    std::erase_if(searches_, [&lost](const auto& one) { return !lost.contains(one.first); });
-    auto at = lost.upper_bound(lost_cursor_);
-    for (uint32_t looked = 0; at != lost.end() && looked < kRowsLookedAt; ++at, ++looked) {
-        if (changes->size() >= kChunksPerBeat) break;
-        lost_cursor_ = *at;
-        const auto row = leader_.state.chunk(*at);
+    const std::set<ChunkId> lost = leader_.nodes.lost_chunks(lost_cursor_, kRowsLookedAt);
+    const bool is_last_page = lost.size() < kRowsLookedAt;
+    const auto end = is_last_page ? searches_.end() : searches_.upper_bound(*lost.rbegin());
+    for (auto at = searches_.upper_bound(lost_cursor_); at != end;)
+        at = lost.contains(at->first) ? std::next(at) : searches_.erase(at);
+    for (const ChunkId chunk : lost) {
+        if (changes->size() >= kChunksPerBeat) return;
+        lost_cursor_ = chunk;
+        const auto row = leader_.state.chunk(chunk);
         if (!row || !leader_.nodes.is_lost(*row) || !configs_.in_force(*row)) continue;
         if (auto change = seek_holder(*row)) changes->push_back(std::move(*change));
     }
-    if (at == lost.end()) lost_cursor_ = {};
+    if (is_last_page) lost_cursor_ = {};
 }
 
 // All members are dead, and nothing that counts is lost with them: no write is answered while there
@@ -389,7 +391,7 @@ void Housekeeper::take_out_step(NodeId id) {
         if (change.members.empty()) continue;  // nobody else ever had it
         if (row.joiner != id && change.members.size() == row.members.size()) {
             // Its old copy is remembered while the chunk may yet need it.
-            const bool whole = row.members.size() >= row.wanted && !leader_.nodes.is_lost(row);
+            const bool whole = row.members.size() >= row.wanted && !leader_.nodes.may_be_lost(row);
             if (!whole || !leader_.is_removed(id)) continue;
             change.written_off = {id.value};
         }

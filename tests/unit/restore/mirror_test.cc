@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Two simulated sites recover from restores, splits and full disks, and refuse harmful commands.
-#include "chunkd/replication/driver.h"
 #include "common/admin/router.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
@@ -85,6 +84,22 @@ struct SitePair {
     mirror::Rounds rounds{line, 1, "host"};
 };
 
+struct MirrorLog {
+    MirrorLog() {
+        set_log_level(LogLevel::info);
+        set_log_hook([this](LogLevel, std::string_view line) {
+            if (line.starts_with("mirroring ") || line.starts_with("every replica") ||
+                line.ends_with("asking metad"))
+                lines.emplace_back(line);
+        });
+    }
+    ~MirrorLog() {
+        set_log_hook({});
+        set_log_level(LogLevel::warn);
+    }
+    std::vector<std::string> lines;
+};
+
 void snapshot_after_daemon_died() {
     SitePair sites;
     sites.a.site.restart();
@@ -98,25 +113,48 @@ void snapshot_after_daemon_died() {
 
 TEST_CASE("mirror: a site with more lost chunks than it can examine does not take over") {
     SitePair sites;
-    Cluster& cluster = sites.b.cluster;
-    uint64_t named = 0, counted = 0;
-    SUBCASE("the chunkd names only some") { named = 10, counted = 11; }
-    SUBCASE("the leader looks only at some") { named = counted = 9'000; }
-    std::optional<ApiAnswer> answer;
-    metad::Leader& leader = *cluster.leading().service().leader();
-    auto& node = leader.nodes.at(leader.node_rows().front().id);
-    const auto report_losses = [&] {  // of chunks that no file has; each heartbeat clears them
-        node.lost_chunks = counted;
-        while (node.lost.size() < named) node.lost.push_back(1'000'000 + node.lost.size());
-        return answer.has_value();
-    };
-    report_losses();
-    leader.loop.post([&] {
-        cluster.leading().admin().answer({"POST", "/mirrors/default/switch"},
-                                         [&](const ApiAnswer& given) { answer = given; });
+    SUBCASE("a chunkd needs several heartbeats") { sites.b.report_lost(0, 1'000'000, 5'000); }
+    SUBCASE("the leader looks only at some") {
+        for (size_t i = 0; i < Cluster::kChunkds; ++i)
+            sites.b.report_lost(i, (i + 1) * 1'000'000, 3'000);
+    }
+    sites.b.cluster.run_for(2 * kBeat);
+    CHECK(sites.b.command("switch").error_text().find("too many lost chunks") != std::string::npos);
+}
+
+TEST_CASE("mirror: a lost file is copied again, behind any number of lost chunks without a file") {
+    constexpr uint64_t kOthers = 10'000;
+    SitePair sites([](MirroredSite& site) { site.raise_chunk_ids(); });
+    MirroredSite& b = sites.b;
+    const InodeId file = b.user.lookup("file")->ino;
+    const ChunkId lost = b.state().chunk_at(file, 0).value().id;
+    REQUIRE(lost.value > kOthers);
+    b.lose_replicas(lost);
+    b.cluster.run_for(10 * kSecond);
+    for (size_t i = 0; i < Cluster::kChunkds; ++i) b.report_lost(i, 1, kOthers);
+    REQUIRE(b.get("file").code() == Errc::io);
+    b.cluster.run_for(5 * kBeat);
+    sites.mirror_until([&] { return b.state().chunk_at(file, 0).value().id != lost; });
+    CHECK(b.has("file", pattern(1, 50'000)));
+}
+
+TEST_CASE(
+    "mirror: a file whose shards are lost is copied again, and prevents a switch until then") {
+    SitePair sites([](MirroredSite& site) {
+        site.order({"PUT", "/policy", {{"path", "/"}, {"policy", "ec:2+1,cold=0"}}});
     });
-    REQUIRE(cluster.run_until(report_losses, kMinute));
-    CHECK(answer->error_text().find("Delete those snapshots") != std::string::npos);
+    MirroredSite& b = sites.b;
+    sites.a.put("large", pattern(2, 2 << 20));
+    sites.catch_up(b);
+    const InodeId file = b.user.lookup("large")->ino;
+    const auto row = [&] { return b.state().chunk_at(file, 0).value(); };
+    sites.mirror_until([&] { return row().is_coded(); });
+    const ChunkId lost = row().id;
+    b.lose_replicas(row().stripe->id, {0, 1});
+    REQUIRE(b.soon([&] { return b.reports("CHUNKS_LOST"); }));
+    CHECK(b.command("switch").error_text().starts_with("this site has lost data"));
+    sites.mirror_until([&] { return row().id != lost; });
+    CHECK(b.has("large", *sites.a.get("large")));
 }
 
 TEST_CASE("mirror: a dormant session does not keep an empty volume from following") {
@@ -331,34 +369,85 @@ TEST_CASE("mirror: a repeated merge renames a rewritten file only if it still ha
     }
 }
 
+TEST_CASE("mirror: a repeated merge names the snapshot that an interrupted one has taken") {
+    SitePair sites;
+    bool destroys = true;
+    SUBCASE("after a deletion") { REQUIRE(sites.a.user.unlink(kRootInode, "file").is_ok()); }
+    SUBCASE("unless it has none") { sites.a.put("new", {1}), destroys = false; }
+    sites.split();
+    const auto stop = [](const std::string&) { return false; };
+    REQUIRE(mirror::reunite(sites.line, mirror::Reunion::apply, stop).code() == Errc::intr);
+    const std::string said = sites.reunite(mirror::Reunion::apply);
+    CHECK_MESSAGE((said.find("/.snap/before-merge-") != std::string::npos) == destroys, said);
+}
+
+TEST_CASE("mirror: a merge outlasts the late snapshot request of a killed one") {
+    SitePair sites;
+    MirroredSite& b = sites.b;
+    sites.a.put("new", {1});
+    sites.split();
+    const uint64_t snapshots = b.state().snapshot_count();
+    int late_requests = 2;
+    sites.between_requests = [&] {
+        if (b.state().snapshot_count() > snapshots || late_requests == 0) return;
+        b.snapshot("POST", "mirror-conflicts");
+        --late_requests;
+    };
+    CHECK(sites.reunite(mirror::Reunion::apply).starts_with("taken    made /new"));
+    CHECK(late_requests == 0);
+    CHECK(b.state().snapshot_count() == snapshots);
+}
+
+TEST_CASE("mirror: a temporary name that cannot be freed is one conflict") {
+    SitePair sites;
+    MirroredSite &a = sites.a, &b = sites.b;
+    const InodeId draft = a.put("draft", {2});
+    REQUIRE(a.user.rename(kRootInode, "draft", kRootInode, "file").is_ok());
+    a.put("other", {3});
+    sites.split();
+    const std::string staged =
+        fmt::format(".lumeofs-merge-{}-{}", a.mirror().pending.taken_ns(), draft.to_string());
+    REQUIRE(b.user.mkdir(kRootInode, staged).is_ok());
+    CHECK(sites.reunite(mirror::Reunion::apply).find("cannot remove " + staged) !=
+          std::string::npos);
+    CHECK(b.has("file", pattern(1, 50'000)));
+    CHECK(b.has("other", {3}));
+}
+
+TEST_CASE("mirror: directories that the sites moved into each other are a conflict") {
+    SitePair sites;
+    MirroredSite &a = sites.a, &b = sites.b;
+    const InodeId p = a.user.mkdir(kRootInode, "p")->ino, q = a.user.mkdir(kRootInode, "q")->ino;
+    sites.catch_up(b);
+    REQUIRE(a.user.rename(kRootInode, "p", q, "p").is_ok());
+    sites.split();
+    REQUIRE(b.user.rename(kRootInode, "q", p, "q").is_ok());
+    const std::string said = sites.reunite(mirror::Reunion::apply);
+    CHECK_MESSAGE(said.starts_with("CONFLICT moved /q/p from /p: it would be inside itself"), said);
+}
+
+TEST_CASE("mirror: the log reports a resumed mirror only after the rejoin") {
+    SitePair sites;
+    MirrorLog log;
+    sites.split();
+    sites.rounds.make_one();
+    CHECK(log.lines == std::vector<std::string>{"mirroring is stalled: the sites are split"});
+    REQUIRE(sites.a.command("rejoin", {{"anyway", true}}).is_ok());
+    sites.catch_up(sites.a);
+    CHECK(std::ranges::count(log.lines, "mirroring has resumed") == 1);
+}
+
 TEST_CASE("mirror: an unreadable file does not fill the log") {
     SitePair sites;
     MirroredSite& a = sites.a;
     a.put("readable", pattern(2, 50'000));
     const ChunkId lost = a.state().chunk_at(a.put("lost", pattern(3, 50'000)), 0).value().id;
-    a.cluster.run_for(3 * kSecond);
-    for (size_t i = 0; i < Cluster::kChunkds; ++i) {
-        auto& chunkd = *a.cluster.servers().chunkd(i).chunkd;
-        REQUIRE(chunkd.store()->remove(lost, [](const Status&) {}).is_ok());
-    }
-    a.cluster.run_for(kSecond);
-    a.cluster.kill_chunkds();
-    for (size_t i = 0; i < Cluster::kChunkds; ++i) a.cluster.start_chunkd(i);
+    a.lose_replicas(lost);
     sites.await_trouble("is lost");
-    std::vector<std::string> lines;
-    const std::shared_ptr<void> until_the_end(nullptr, [](void*) {
-        set_log_hook({});
-        set_log_level(LogLevel::warn);
-    });
-    set_log_level(LogLevel::info);
-    set_log_hook([&lines](LogLevel, std::string_view line) {
-        if (line.starts_with("mirroring ") || line.starts_with("every replica") ||
-            line.ends_with("asking metad"))
-            lines.emplace_back(line);
-    });
+    MirrorLog log;
     const Nanos end = sites.b.cluster.now() + 20 * kSecond;
     sites.mirror_until([&] { return sites.b.cluster.now() >= end; });
-    CHECK_MESSAGE(lines.size() <= 2, fmt::format("{}", fmt::join(lines, "\n")));
+    CHECK_MESSAGE(log.lines.size() <= 2, fmt::format("{}", fmt::join(log.lines, "\n")));
 }
 
 TEST_CASE("mirror: a refusal is reported without waiting for the timeout") {

@@ -2,6 +2,7 @@
 // A simulated cluster whose metadata is backed up and restored. single-thread.
 #pragma once
 
+#include "chunkd/replication/driver.h"
 #include "metad/namespace/state_machine.h"
 #include "tests/support/world/cluster.h"
 #include "tests/unit/client/namer.h"
@@ -50,6 +51,21 @@ struct RestoredCluster {
         order({method, "/snapshots", {{"path", path}, {"name", name}}});
     }
 
+    void lose_replicas(ChunkId chunk, const std::vector<size_t>& servers = {0, 1, 2}) {
+        cluster.run_for(3 * kSecond);
+        for (const size_t i : servers) {
+            auto& chunkd = *cluster.servers().chunkd(i).chunkd;
+            REQUIRE(chunkd.store()->remove(chunk, [](const Status&) {}).is_ok());
+        }
+        cluster.run_for(kSecond);
+        for (const size_t i : servers) cluster.kill_chunkd(i);
+        for (const size_t i : servers) cluster.start_chunkd(i);
+    }
+    void report_lost(size_t server, uint64_t first, uint64_t count) {  // chunks that no file has
+        auto& driver = *cluster.servers().chunkd(server).chunkd->driver();
+        for (uint64_t id = first; id < first + count; ++id)
+            driver.note_lack(ChunkId{id}, replication::Lack::lost);
+    }
     void drain(NodeId node) {
         order({"POST", "/nodes/" + node.to_string() + "/decommission"});
         REQUIRE(soon([&] { return state().chunks_of_node(node, {}, 1).empty(); }, 5 * kMinute));
@@ -97,6 +113,14 @@ struct RestoredCluster {
     void restore(const std::function<void()>& backup) {
         begin_restore(backup);
         await_restore();
+    }
+    void raise_chunk_ids() {  // by a new generation
+        const auto old = backup();
+        for (int term = 0; term < 2; ++term) {
+            restart_metad();
+            cluster.run_for(5 * kSecond);
+        }
+        restore(old);
     }
 
     Cluster cluster;

@@ -198,6 +198,9 @@ TEST_CASE("a copy too many is kept until all members have shown that they have l
     t.leader->nodes.at(t.primary).lost = {chunk};
     CHECK(later(300 * kSecond) == 1);  // it may be the last one
     t.leader->nodes.at(t.primary).lost = {};
+    t.leader->nodes.at(t.primary).names_all_lost = false;
+    CHECK(later(300 * kSecond) == 1);
+    t.leader->nodes.at(t.primary).names_all_lost = true;
     later(kSecond);
     CHECK(later(70 * kSecond) == 0);
 }

@@ -51,7 +51,8 @@ struct CheckedCopies : LeaderFixture {
         return chunks;
     }
     std::vector<ChunkRow> rows;  // by rising number
-    ConfigService configs{*leader};
+    ConfigService configs{*leader,
+                          [this](const ChunkRow& row) { return checks.awaits_check(row); }};
     CopyChecks checks{*leader, configs};
     int files = 0;
 };
@@ -76,6 +77,36 @@ TEST_CASE(
     CHECK(t.ordered() == Chunks{t.rows[0].id, t.rows[2].id});
     t.report(12, {});
     CHECK(t.ordered().size() == 3);
+}
+
+TEST_CASE("a former member keeps its replica until those of the members are checked") {
+    CheckedCopies t;
+    t.register_node(14);
+    t.revive(14);
+    const auto row = [&] { return *t.fs.sm->chunk(t.rows[0].id); };
+    const auto reconfigure = [&](std::vector<uint64_t> members, uint64_t joiner) {
+        wire::ConfigChangeT change = change_of(row());
+        change.members = std::move(members);
+        change.joiner = joiner;
+        t.configs.change({change}, [](const auto&) {});
+        t.run();
+    };
+    reconfigure({11, 12}, 14);
+    reconfigure({11, 12, 14}, 0);
+    t.configs.acknowledged(NodeId{13}, {row().id.value, row().epoch.value});
+    const auto kept_later = [&] {
+        t.loop.run_for(5 * kMinute);
+        t.configs.tick();
+        t.run();
+        return row().absent.size();
+    };
+    CHECK(kept_later() == 1);
+    for (const NodeId member : row().members) t.leader->nodes.at(member).holdings_reported = true;
+    t.report(14, {});
+    CHECK(kept_later() == 1);
+    REQUIRE(t.ordered() == Chunks{row().id});
+    t.checks.done(NodeId{11}, row().id, t.leader->nodes.at(NodeId{11}).orders.begin()->first);
+    CHECK(kept_later() == 0);
 }
 
 TEST_CASE("a copy that ends before what clients have committed counts as missing") {

@@ -86,6 +86,18 @@ TEST_CASE("a chunkd that is away is taken out and its copy written off when mark
     CHECK(t.leader->state.garbage_of_node(NodeId{13}, ChunkId{}, 9).size() == 1);
 }
 
+TEST_CASE("no replica of a lost chunk is written off when marks press") {
+    MarkedChunks t;
+    t.kill(13);
+    t.leader->nodes.at(t.row().members[0]).lost = {t.row().id.value};
+    for (uint64_t i = 0; i < kMaxShrinkMarks - 1; ++i) {
+        REQUIRE(t.shrink() == Errc::ok);
+        t.obey();
+    }
+    CHECK(t.row().members.size() == 3);
+    CHECK(t.leader->state.garbage_of_node(NodeId{13}, ChunkId{}, 9).empty());
+}
+
 TEST_CASE("the tail of an ended session is cut when the marks that were in its way are gone") {
     MarkedChunks t;
     for (uint64_t i = 0; i < kMaxShrinkMarks; ++i) {
