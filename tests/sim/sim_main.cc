@@ -153,6 +153,11 @@ std::vector<Report> collect(const Child& child, int status, Child* left) {
                       signal,
                       strsignal(signal));
         reports.push_back(report);
+    } else if (status != 0 && reports.back().violation[0] == 0) {  // LeakSanitizer reports at exit
+        std::snprintf(reports.back().violation,
+                      sizeof report.violation,
+                      "the process that ran the seeds from %llu failed at its exit; see above",
+                      static_cast<unsigned long long>(child.first));
     }
     *left = {-1, child.first + reports.size(), child.end};
     return reports;

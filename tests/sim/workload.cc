@@ -226,27 +226,27 @@ void Actor::final_checks(int file) {
     for (const auto& [name, content] : names_) {
         if (content) names.push_back(name);
     }
-    auto step = std::make_shared<std::function<void(size_t)>>();
-    *step = [=, this](size_t at) {
-        if (at == names.size()) {
-            doing_ = "nothing (finished)";
-            finished_ = true;
-            return;
-        }
-        FilePtr content = names_[names[at]];
-        read_whole(names[at], false, [=, this](const Bytes& found) {
-            if (epoch() == op_epoch_) {
-                std::string wrong = found.size() == content->size()
-                                        ? content->read(0, found)
-                                        : fmt::format("{} bytes", found.size());
-                if (!wrong.empty()) {
-                    return cluster_.fail(state() + ": at the end " + names[at] + ": " + wrong);
-                }
+    check_last_files(names, 0);
+}
+
+void Actor::check_last_files(const std::vector<std::string>& names, size_t at) {
+    if (at == names.size()) {
+        doing_ = "nothing (finished)";
+        finished_ = true;
+        return;
+    }
+    FilePtr content = names_[names[at]];
+    read_whole(names[at], false, [=, this](const Bytes& found) {
+        if (epoch() == op_epoch_) {
+            std::string wrong = found.size() == content->size()
+                                    ? content->read(0, found)
+                                    : fmt::format("{} bytes", found.size());
+            if (!wrong.empty()) {
+                return cluster_.fail(state() + ": at the end " + names[at] + ": " + wrong);
             }
-            (*step)(at + 1);
-        });
-    };
-    (*step)(0);
+        }
+        check_last_files(names, at + 1);
+    });
 }
 
 }  // namespace lumeofs::sim

@@ -161,6 +161,7 @@ private:
     void see_mode();
     void close(client::HandleId handle, Step then);
     void final_checks(int file);
+    void check_last_files(const std::vector<std::string>& names, size_t at);
     std::optional<std::string> any_file();
     static Bytes flat(const client::ReadData& data);
     Bytes random_bytes(size_t size);
