@@ -197,7 +197,13 @@ void Driver::report_progress(ChunkId chunk, const Responder& to) {
 void Driver::note_lack(ChunkId chunk, Lack lack) {
     lost_.erase(chunk);
     awaiting_disk_.erase(chunk);
-    if (lack != Lack::none) (lack == Lack::lost ? lost_ : awaiting_disk_).insert(chunk);
+    suspected_.erase(chunk);
+    switch (lack) {
+        case Lack::none: break;
+        case Lack::suspected: suspected_.insert(chunk); break;
+        case Lack::disk_missing: awaiting_disk_.insert(chunk); break;
+        case Lack::lost: lost_.insert(chunk); break;
+    }
 }
 
 std::shared_ptr<void> Driver::waiting_place() {

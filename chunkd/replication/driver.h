@@ -53,6 +53,7 @@ public:
     void set_min_write_replicas(uint32_t least);
     void set_format(uint32_t format) { format_ = format; }
     const std::set<ChunkId>& lost_chunks() const { return lost_; }
+    size_t suspected_chunks() const { return suspected_.size(); }
     const std::set<ChunkId>& chunks_awaiting_disk() const { return awaiting_disk_; }
 
     // --- clients (ChunkReply); `forwarded`: it came through another chunkd
@@ -176,6 +177,7 @@ private:
     bool disk_lost_ = false;           // since then
     ChunkId reported_to_;              // by this start
     std::map<ChunkId, Epoch> behind_;  // their disk has not taken this epoch yet
+    std::set<ChunkId> suspected_;      // lost, unless they are being deleted
     std::set<ChunkId> lost_;           // we are the primary, and nobody has all that was written
     std::set<ChunkId> awaiting_disk_;  // the same, but a missing disk may have it
     std::set<SessionId> fenced_;

@@ -109,6 +109,7 @@ void MetadDuties::fill_heartbeat(wire::HeartbeatT* beat) {
     beat->slow_chunks = driver_.slow_chunks();
     beat->nodes_version = nodes_version_;
     beat->used_bytes = space.used_bytes;
+    beat->suspected_chunks = driver_.suspected_chunks();
     beat->lost_chunks = driver_.lost_chunks().size();
     // A chunk that awaits a disk is named but not counted. The count raises CHUNKS_LOST; the name
     // makes metad keep the replicas of former members, and search them.

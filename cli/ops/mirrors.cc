@@ -70,7 +70,8 @@ int take_over(Call& call, const char* verb) {
     for (Nanos next_wish = 0; last.is_ok() && last.json["role"].text() != "serving";) {
         const bool wishes = time_now() >= next_wish;
         if (!wishes) look_again_later(kSecond / 10);
-        last = call.ask(wishes ? about_mirror(call, "POST", verb) : about_mirror(call, "GET"));
+        last = ask_while_busy(
+            call, wishes ? about_mirror(call, "POST", verb) : about_mirror(call, "GET"));
         if (!last.is_ok() && next_wish != 0)
             fmt::print(stderr,
                        "lumeofs: the other site may be read-only: repeat this command, or run `{}` "

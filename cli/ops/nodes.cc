@@ -87,11 +87,8 @@ int decommission(Call& call) {
     return call.tell(last, show, stops || state != "idle");
 }
 
-// The leader is busy while it counts the server's chunks.
-int remove_node(Call& call) {
-    constexpr Nanos kCountPatience = kMinute;
-    const ApiRequest request = call.request("DELETE /nodes/* lost chunks");
-    const Nanos deadline = time_now() + kCountPatience;
+ApiAnswer ask_while_busy(Call& call, const ApiRequest& request) {
+    const Nanos deadline = time_now() + kMinute;
     ApiAnswer answer = call.ask(request);
     if (answer.error_code() == "busy")
         fmt::print(stderr, "waiting: {}\n", printable(answer.error_text()));
@@ -99,7 +96,13 @@ int remove_node(Call& call) {
         look_again_later(kSecond / 2);
         answer = call.ask(request);
     }
-    return call.tell(answer, message_text);
+    return answer;
+}
+
+// The leader is busy while it counts the server's chunks.
+int remove_node(Call& call) {
+    return call.tell(ask_while_busy(call, call.request("DELETE /nodes/* lost chunks")),
+                     message_text);
 }
 
 int readmit_node(Call& call) { return call.tell("POST /nodes/*/readmit", message_text); }

@@ -82,4 +82,7 @@ inline Show as_table(std::string_view columns) {
 std::string problems_text(const Json& problems);
 std::vector<std::string> addresses_of(const Json& nodes);
 
+// Repeats the request for up to a minute while the leader answers "busy".
+ApiAnswer ask_while_busy(Call& call, const ApiRequest& request);
+
 }  // namespace lumeofs::cli

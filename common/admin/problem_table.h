@@ -47,7 +47,8 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "All chunk servers that hold these chunks are offline.",
      "Reads and writes of these files block.",
      "Start one of the offline chunk servers. `lumeofs chunks --state missing` lists the files and "
-     "servers. If all their disks are lost, delete the files and restore them."},
+     "servers. If all their disks are lost, delete the files and restore them. If the volume is "
+     "mirrored, first see whether the other site has them."},
     {"CHUNKS_LOST",
      Severity::critical,
      Concern::service,
@@ -55,7 +56,8 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "or `raft adopt` restored the directory entries of deleted files.",
      "Reads and writes of these files block, then fail with EIO.",
      "Reattach a disk that held the chunks; they recover automatically. Otherwise delete the files "
-     "(`lumeofs chunks --state lost`) and restore them."},
+     "(`lumeofs chunks --state lost`) and restore them. If the volume is mirrored, first see "
+     "whether the other site has them."},
     {"CHUNKS_CORRUPT",
      Severity::critical,
      Concern::service,

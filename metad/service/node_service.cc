@@ -76,6 +76,7 @@ void note_figures(const wire::HeartbeatT& op, LiveNode* node) {
     node->last_volume = op.last_volume;
     node->used_bytes = op.used_bytes;
     node->class_layout = op.class_layout;
+    node->suspected_chunks = op.suspected_chunks;
     node->lost_chunks = op.lost_chunks;
     node->damaged_copies = op.damaged_copies;
     wire::merge_lost_page(op, &node->lost);

@@ -73,7 +73,7 @@ using ChunkAnswer = std::function<void(wire::ChunkReplyT, Buffer)>;
 using StatusDone = std::function<void(const Status&)>;
 
 // Why no member has a complete replica of a chunk.
-enum class Lack : uint8_t { none, disk_missing, lost };
+enum class Lack : uint8_t { none, suspected, disk_missing, lost };
 
 class ChunkReplica;
 class Outbox;

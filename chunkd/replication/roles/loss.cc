@@ -116,10 +116,14 @@ void Loss::look() {
 void Loss::note() {
     if (found_.since == 0) found_.since = host_.loop().now();
     lost_ = true;
+    // Metad must not take the end of the check for good news (I42).
+    if (found_.told == Lack::none) host_.note_lack(copy_.chunk(), found_.told = Lack::suspected);
     lead_.end_checks(Status());  // that nobody has a copy is what there was to find
 }
 
 void Loss::tick(Nanos now) {
+    if (!lost_ && found_.told == Lack::suspected && copy_.whole())
+        host_.note_lack(copy_.chunk(), found_.told = Lack::none);
     if (!lost_ || now - found_.looked_at < kAskAgain) return;
     found_.looked_at = now;
     const std::vector<OtherCopy>& others = lead_.others();

@@ -216,7 +216,9 @@ void look_at_places(const Facts& facts, Problems& found) {
         found.push_back(
             {"WRITES_WAIT",
              "",
-             chunks_text(facts, frozen) + " can be read but not written",
+             chunks_text(facts, frozen) + (facts.lost_chunks + facts.doubted_chunks == 0
+                                               ? " can be read but not written"
+                                               : " cannot be written"),
              {{"start the chunk servers that are down, or repair now", "lumeofs recovery start"}},
              "",
              frozen});
@@ -238,10 +240,20 @@ void look_at_places(const Facts& facts, Problems& found) {
 
 // --- chunks --------------------------------------------------------------------------------------
 
+// A mirror would repeat the deletion of a file, perhaps on its only good copy.
+Problem::Step last_resort(const Facts& facts, const std::string& when) {
+    if (!facts.mirror) return {when + ", delete the files and restore them", "lumeofs rm FILE"};
+    return {when + (facts.mirror->serves || facts.mirror->is_split
+                        ? ", copy the files from the other site before you delete any"
+                        : ", run the servers with empty disks: the mirror then copies the files "
+                          "again, but not this site's snapshots"),
+            "lumeofs mirror status"};
+}
+
 Problem lost_chunks(const Facts& facts) {
     std::vector<Problem::Step> next = {
         {"reattach a disk that held them; to list the files", "lumeofs chunks --state lost"},
-        {"if no such disk is left, delete the files and restore them", "lumeofs rm FILE"}};
+        last_resort(facts, "if no such disk is left and the number has settled")};
     if (facts.generation > 0) {
         next.insert(next.begin(),
                     {"delete the files and snapshots that had been deleted after the restore point",
@@ -289,8 +301,7 @@ void look_at_chunks(const Facts& facts, Problems& found) {
                 {"a removed server holds some of them; if its disk is available",
                  "lumeofs node readmit " + chunkd_name(id)});
         }
-        found.back().next.push_back(
-            {"if all their disks are lost, delete the files and restore them", "lumeofs rm FILE"});
+        found.back().next.push_back(last_resort(facts, "if all their disks are lost"));
     }
     const uint64_t few = facts.count.all_short() - missing - facts.count.planned;
     if (few > 0) {

@@ -159,6 +159,7 @@ struct Facts {
     std::map<std::string, uint64_t> off_class;  // chunks, by the class that has no room for them
 
     std::vector<VolumeFacts> volumes;
+    bool is_own_count_whole = true;  // whatever other volumes add to `count`
     std::string why_not_whole = "the chunks are being counted: try again";
 
     bool clients_attach = false;

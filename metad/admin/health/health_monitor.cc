@@ -129,8 +129,10 @@ Facts HealthMonitor::gather_with_volumes(ChunkCount count) {
         if (leader_.is_decommissioning(id)) nodes.leaving.push_back(id);
         if (leader_.is_in_maintenance(id)) nodes.resting.push_back(id);
     }
+    const bool is_own_count_whole = count.whole;
     const std::string why_not_whole = add_counts(all, nodes, &count);
     Facts facts = gather(context_.parts, count, seen_, repair_due_since_, damaged_);
+    facts.is_own_count_whole = is_own_count_whole;
     if (!why_not_whole.empty()) facts.why_not_whole = why_not_whole;
     if (jobs_.volumes.has_surveyed()) facts.volumes = std::move(all);
     facts.doubted_chunks += facts.of_volumes("doubted");

@@ -6,6 +6,7 @@
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/tree_orders.h"
 #include "metad/namespace/records/write_fence.h"
+#include "metad/service/chunks/copy_checks.h"
 #include "metad/service/leader/exports.h"
 #include "metad/service/mirror_service.h"
 
@@ -80,40 +81,63 @@ void order_mirror(Office& at, wire::MirrorVerb verb, const ApiDone& done) {
     });
 }
 
-// A report may be a moment old, so a refusal waits for the next ones.
-void wish_to_serve(Office& at, wire::MirrorWish wish, const ApiDone& done, bool waited = false) {
+// Why this site may lack data that the other one has.
+std::optional<ApiAnswer> doubt_about_data(Office& at, const Facts& site) {
+    const auto refuse = [&](const char* code, const char* why) {
+        return api_error(
+            409, code, why, command_for_volume("lumeofs status", volume_of(at.leader)));
+    };
+    const MirrorService::Losses losses = at.parts.mirror.losses();
+    if (losses == MirrorService::Losses::in_files) {
+        return refuse("conflict",
+                      "this site has lost data. The next mirror snapshots restore it if the other "
+                      "site has it");
+    }
+    if (site.count.with_fewer_than(1) > 0)
+        return refuse("conflict", "some data of this site's files or snapshots is not online");
+    // The count goes by leases, which outlast a server.
+    const auto may_be_gone = [&](const ChunkdFacts& node) {
+        return at.leader.nodes.usable(node.id) && (node.late || !node.responds());
+    };
+    if (!site.is_own_count_whole || std::ranges::any_of(site.chunkds, may_be_gone) ||
+        at.parts.copies.may_find_losses() || at.parts.shards.may_find_losses())
+        return refuse("busy", "this site is still checking that it has all its data: try again");
+    if (losses == MirrorService::Losses::none) return std::nullopt;
+    return refuse(
+        "conflict",
+        "this site has too many lost chunks to check its files. Wait while the mirror repairs "
+        "them. If the number stops falling, delete the snapshots that have lost data");
+}
+
+ApiAnswer answer_wish(Office& at, wire::MirrorWish wish, const Facts& site) {
     const MirrorFacts facts = mirror_facts(at.parts).value_or(MirrorFacts());
     const auto refuse = [&](const std::string& why, const std::string& next) {
-        if (waited)
-            return done(
-                api_error(409, "conflict", why, command_for_volume(next, volume_of(at.leader))));
-        at.leader.loop.after(2 * kSecond,
-                             at.leader.guarded([=, &at] { wish_to_serve(at, wish, done, true); }));
+        return api_error(409, "conflict", why, command_for_volume(next, volume_of(at.leader)));
     };
     if (facts.is_split) return refuse("the sites are split", "lumeofs explain MIRROR_SPLIT");
-    if (facts.serves) return done({200, mirror_json(at)});
+    if (facts.serves) return {200, mirror_json(at)};
     if (!facts.trouble.empty()) {
         return refuse(facts.trouble + ". `mirror promote --force` is only for a site that is lost",
                       "lumeofs explain MIRROR_STOPPED");
     }
-    const MirrorService::Losses losses = at.parts.mirror.losses();
-    if (losses == MirrorService::Losses::in_files) {
-        return refuse(
-            "this site has lost data. The next mirror snapshots restore it if the other site has "
-            "it",
-            "lumeofs status");
+    if (const auto doubt = doubt_about_data(at, site)) {
+        at.parts.mirror.wish(wire::MirrorWish::none);
+        return *doubt;
     }
-    if (losses == MirrorService::Losses::too_many) {
-        return refuse(
-            "this site has too many lost chunks to check its files. Wait while the mirror repairs "
-            "them. If the number stops falling, delete the snapshots that have lost data",
-            "lumeofs status");
-    }
-    const wire::MirrorReportT& report = at.parts.mirror.report();
-    if (wish == wire::MirrorWish::promote && !report.other_is_fenced)
+    if (wish == wire::MirrorWish::promote && !at.parts.mirror.report().other_is_fenced)
         return refuse("the other site accepts writes", "lumeofs mirror switch");
     at.parts.mirror.wish(wish);
-    done({202, mirror_json(at)});
+    return {202, mirror_json(at)};
+}
+
+// A report may be a moment old, so a refusal waits for the next ones.
+void wish_to_serve(Office& at, wire::MirrorWish wish, const ApiDone& done, bool waited = false) {
+    at.health.report_after_roll_call([=, &at](const Report& report) {
+        const ApiAnswer answer = answer_wish(at, wish, report.facts);
+        if (answer.is_ok() || waited) return done(answer);
+        at.leader.loop.after(2 * kSecond,
+                             at.leader.guarded([=, &at] { wish_to_serve(at, wish, done, true); }));
+    });
 }
 
 // A report may be a beat old, so only a count that rises after that shows a living site.

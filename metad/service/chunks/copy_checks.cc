@@ -20,6 +20,10 @@ bool is_member(const ChunkRow& row, NodeId node) {
     return std::find(row.members.begin(), row.members.end(), node) != row.members.end();
 }
 
+bool has_told_all(const LiveNode& node) {
+    return node.holdings_reported && node.suspected_chunks == 0;
+}
+
 }  // namespace
 
 void CopyChecks::reported(const wire::ChunkReportT& report) {
@@ -43,8 +47,21 @@ void CopyChecks::reported(const wire::ChunkReportT& report) {
 bool CopyChecks::awaits_check(const ChunkRow& row) const {
     return may_lack(row.id) || std::ranges::any_of(row.members, [this](NodeId id) {
                const LiveNode* node = leader_.nodes.find(id);
-               return !node || !node->holdings_reported;
+               return !node || !has_told_all(*node);
            });
+}
+
+bool CopyChecks::may_find_losses() const {
+    for (const auto& [id, node] : leader_.nodes) {
+        if (leader_.nodes.usable(id) && !has_told_all(node)) return true;
+    }
+    if (!pages_.empty() || missing_.size() > kChecksPerTurn) return true;
+    return std::ranges::any_of(missing_, [this](const auto& check) {
+        const auto row = leader_.state.chunk(check.first);
+        return row && std::ranges::none_of(row->members, [&](NodeId member) {
+                   return leader_.nodes.usable(member) && !check.second.nodes.contains(member);
+               });
+    });
 }
 
 void CopyChecks::look() {
@@ -137,7 +154,8 @@ void compare_holdings(Leader& leader,
     const auto again = [=, &leader] { compare_holdings(leader, op, answer); };
     if (!leader.state.try_read(read, leader.guarded(again))) return;
     if (LiveNode* node = leader.nodes.find(id))
-        node->holdings_reported |= op.end == UINT64_MAX && !reply.differs;
+        node->holdings_reported =
+            !reply.differs && (node->holdings_reported || op.end == UINT64_MAX);
     answer(reply);
 }
 

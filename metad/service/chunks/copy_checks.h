@@ -39,6 +39,7 @@ public:
     size_t pending() const { return missing_.size(); }
     bool may_lack(ChunkId chunk) const { return !pages_.empty() || missing_.contains(chunk); }
     bool awaits_check(const ChunkRow& row) const;  // also if a member has not reported yet
+    bool may_find_losses() const;                  // on usable nodes, beyond those that are named
 
 private:
     struct Page {

@@ -48,7 +48,7 @@ struct LiveNode {
     uint64_t used_bytes = 0;
     bool full = false;  // a disk of it had no room for a write, and has none for a chunk
     uint64_t chunks = 0;
-    uint64_t lost_chunks = 0;
+    uint64_t lost_chunks = 0, suspected_chunks = 0;
     uint64_t damaged_copies = 0;
     std::vector<uint64_t> lost;  // those that it has named, ascending
     bool names_all_lost = true;  // in each heartbeat; otherwise `lost` may lag

@@ -65,6 +65,19 @@ size_t ShardKeeper::doubted() const {
     return static_cast<size_t>(waiting + in_place);
 }
 
+bool ShardKeeper::may_find_losses() const {
+    if (!reports_.empty()) return true;
+    ChunkId previous;
+    for (const auto& [id, node] : doubts_) {
+        // Every stripe survives the loss of one shard.
+        const bool is_first = std::exchange(previous, id) != id && !tasks_.contains(id);
+        if (is_first || lost_.contains(id)) continue;
+        const auto stripe = leader_.state.stripe(id);
+        if (stripe && online(*stripe) < stripe->k) return true;
+    }
+    return false;
+}
+
 std::set<ChunkId> ShardKeeper::doubted_or_lost() const {
     std::set<ChunkId> stripes = lost_;
     for (const auto& [id, node] : doubts_) {

@@ -39,6 +39,7 @@ public:
     bool lacks(ChunkId stripe, NodeId node) const { return absent_.contains({stripe, node}); }
     size_t doubted() const;                     // shards that a node online may lack
     std::set<ChunkId> doubted_or_lost() const;  // stripes
+    bool may_find_losses() const;               // beyond lost(), among the shards on usable nodes
     // All its shards are online, and none is doubted or moving.
     bool is_complete(const StripeRow& stripe) const;
     const std::set<ChunkId>& lost() const {

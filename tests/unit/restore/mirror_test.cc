@@ -64,6 +64,13 @@ struct SitePair {
     void await_trouble(const char* text) {
         mirror_until([&] { return b.trouble().find(text) != std::string::npos; });
     }
+    metad::ChunkRow coded_file() {  // "large", at the secondary
+        b.order({"PUT", "/policy", {{"path", "/"}, {"policy", "ec:2+1,cold=0"}}});
+        const InodeId file = a.put("large", pattern(2, 2 << 20));
+        catch_up(b);
+        mirror_until([&] { return b.state().chunk_at(file, 0).value().is_coded(); });
+        return b.state().chunk_at(file, 0).value();
+    }
     void split() {
         REQUIRE(b.command("promote", {{"force", true}, {"anyway", true}}).is_ok());
         mirror_until([&] { return a.mirror().role == MirrorRole::deposed; });
@@ -140,21 +147,60 @@ TEST_CASE("mirror: a lost file is copied again, behind any number of lost chunks
 
 TEST_CASE(
     "mirror: a file whose shards are lost is copied again, and prevents a switch until then") {
-    SitePair sites([](MirroredSite& site) {
-        site.order({"PUT", "/policy", {{"path", "/"}, {"policy", "ec:2+1,cold=0"}}});
-    });
+    SitePair sites;
     MirroredSite& b = sites.b;
-    sites.a.put("large", pattern(2, 2 << 20));
-    sites.catch_up(b);
-    const InodeId file = b.user.lookup("large")->ino;
-    const auto row = [&] { return b.state().chunk_at(file, 0).value(); };
-    sites.mirror_until([&] { return row().is_coded(); });
-    const ChunkId lost = row().id;
-    b.lose_replicas(row().stripe->id, {0, 1});
+    const metad::ChunkRow lost = sites.coded_file();
+    b.lose_replicas(lost.stripe->id, {0, 1});
     REQUIRE(b.soon([&] { return b.reports("CHUNKS_LOST"); }));
     CHECK(b.command("switch").error_text().starts_with("this site has lost data"));
-    sites.mirror_until([&] { return row().id != lost; });
+    sites.mirror_until([&] { return b.state().chunk_at(lost.owner, 0).value().id != lost.id; });
     CHECK(b.has("large", *sites.a.get("large")));
+}
+
+TEST_CASE("mirror: a switch is refused from the moment that a site lacks data") {
+    SitePair sites;
+    MirroredSite& b = sites.b;
+    const ChunkId chunk = b.state().chunk_at(b.user.lookup("file")->ino, 0).value().id;
+    bool is_offline = false;
+    SUBCASE("lost") { b.lose_replicas(chunk); }
+    SUBCASE("offline") { b.cluster.kill_chunkds(), is_offline = true; }
+    size_t asked = 0, refused = 0;
+    for (; asked < 150; ++asked) {
+        b.cluster.leading().service().leader()->loop.post([&] {
+            b.cluster.leading().admin().answer(
+                {"POST", "/mirrors/default/switch"}, [&](const ApiAnswer& answer) {
+                    refused += answer.error_text().find(" data") != std::string::npos ? 1 : 0;
+                });
+        });
+        b.cluster.run_for(kSecond / 10);
+    }
+    b.cluster.run_for(10 * kSecond);
+    CHECK(refused == asked);
+    for (size_t i = 0; is_offline && i < Cluster::kChunkds; ++i) b.cluster.start_chunkd(i);
+    sites.mirror_until([&] { return b.command("switch").is_ok(); });
+    CHECK(b.has("file", pattern(1, 50'000)));
+}
+
+TEST_CASE("mirror: a site with one failure takes over") {
+    SitePair sites;
+    MirroredSite& b = sites.b;
+    SUBCASE("a chunkd is down") { b.cluster.kill_chunkd(0); }
+    SUBCASE("a shard is lost, and there is no room to rebuild it") {
+        b.lose_replicas(sites.coded_file().stripe->id, {0});
+        b.cluster.fill_chunkds();
+    }
+    b.cluster.run_for(20 * kSecond);
+    CHECK(b.command("switch").error_text() == "");
+}
+
+TEST_CASE("mirror: a refused switch withdraws the one that was under way") {
+    SitePair sites;
+    MirroredSite& b = sites.b;
+    REQUIRE(b.command("switch").is_ok());
+    b.report_lost(0, 1'000'000, 5'000);
+    b.cluster.run_for(2 * kBeat);
+    REQUIRE(!b.command("switch").is_ok());
+    CHECK(sites.line.view(b.site)->wish == wire::MirrorWish::none);
 }
 
 TEST_CASE("mirror: a dormant session does not keep an empty volume from following") {

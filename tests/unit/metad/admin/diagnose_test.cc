@@ -289,6 +289,20 @@ TEST_CASE("a node is not emptied if the others are too few, too full or in too f
           }).starts_with("2 zones"));
 }
 
+TEST_CASE("lost chunks are not called readable, and mirrored files are not to be deleted") {
+    Facts facts = all_well();
+    facts.lost_chunks = facts.count.by_copies[0] = facts.count.by_copies[1] = 1;
+    SUBCASE("without a mirror") {}
+    SUBCASE("at the primary site") { facts.mirror.emplace().serves = true; }
+    SUBCASE("at the secondary site") { facts.mirror.emplace(); }
+    long deletions = 0;
+    for (const Problem& problem : diagnose(facts)) {
+        CHECK(problem.title.find("can be read") == std::string::npos);
+        deletions += std::ranges::count(problem.next, "lumeofs rm FILE", &Problem::Step::command);
+    }
+    CHECK(deletions == (facts.mirror ? 0 : 2));
+}
+
 TEST_CASE("host identity: a metad at another address is elsewhere only on another kernel") {
     Facts facts = all_well();
     for (ChunkdFacts& node : facts.chunkds) node.address = "10.0.0.1:1";

@@ -109,6 +109,23 @@ TEST_CASE("a former member keeps its replica until those of the members are chec
     CHECK(kept_later() == 0);
 }
 
+TEST_CASE("losses may be found while no member is known to have its replica") {
+    CheckedCopies t;
+    CHECK(t.checks.may_find_losses());
+    for (uint64_t id : {11, 12, 13}) t.leader->nodes.at(NodeId{id}).holdings_reported = true;
+    t.report(11, {});
+    t.report(12, {});
+    CHECK(!t.checks.may_find_losses());
+    SUBCASE("the last one lacks it") { t.report(13, {0, 1}); }
+    SUBCASE("the last one's digest differs") {
+        wire::ChunkDigestT empty;
+        empty.node = 13;
+        empty.end = UINT64_MAX;
+        compare_holdings(*t.leader, empty, [](const auto& reply) { CHECK(reply.differs); });
+    }
+    CHECK(t.checks.may_find_losses());
+}
+
 TEST_CASE("a copy that ends before what clients have committed counts as missing") {
     CheckedCopies t;
     wire::CommitWriteT op;
