@@ -5,6 +5,7 @@
 #include "common/base/planted_bug.h"
 #include "metad/service/leader/leader.h"
 #include "metad/service/metad_service.h"
+#include "metad/service/repair/shard_keeper.h"
 #include "mirror/reunion.h"
 #include "mirror/rounds.h"
 #include "tests/unit/restore/restored_cluster.h"
@@ -184,10 +185,14 @@ TEST_CASE("mirror: a switch is refused from the moment that a site lacks data") 
 TEST_CASE("mirror: a site with one failure takes over") {
     SitePair sites;
     MirroredSite& b = sites.b;
+    Timer doubts(b.cluster.leading().service().leader()->loop);
     SUBCASE("a chunkd is down") { b.cluster.kill_chunkd(0); }
-    SUBCASE("a shard is lost, and there is no room to rebuild it") {
-        b.lose_replicas(sites.coded_file().stripe->id, {0});
-        b.cluster.fill_chunkds();
+    SUBCASE("a shard stays in doubt") {
+        const auto stripe = *sites.coded_file().stripe;
+        doubts.repeat(kMillisecond, [&b, stripe] {
+            b.cluster.leading().service().leadership()->shards.doubt(stripe.id,
+                                                                     NodeId{Cluster::chunkd_id(0)});
+        });
     }
     b.cluster.run_for(20 * kSecond);
     CHECK(b.command("switch").error_text() == "");
