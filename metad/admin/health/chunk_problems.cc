@@ -15,8 +15,8 @@ Problem::Step last_resort(const Facts& facts, const std::string& when) {
     if (!facts.mirror) return {when + ", delete the files and restore them", "lumeofs rm FILE"};
     return {when + (facts.mirror->serves || facts.mirror->is_split
                         ? ", copy the files from the other site before you delete any"
-                        : ", run the servers with empty disks: the mirror then copies the files "
-                          "again, but not this site's snapshots"),
+                        : ", the mirror copies the files again once their servers are online, but "
+                          "not this site's snapshots"),
             "lumeofs mirror status"};
 }
 
