@@ -49,6 +49,7 @@ public:
     void begin_staggered();
     void stop();
     Nanos begun_at() const { return begun_at_; }
+    bool has_progressed() const { return after_ != ChunkId{}; }
 
 private:
     void next();

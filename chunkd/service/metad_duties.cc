@@ -124,8 +124,9 @@ void MetadDuties::on_beat(const wire::HeartbeatReplyT& reply) {
     lost_answered_ = lost_sent_;
     driver_.set_format(reply.format);
     cluster_offset_ = reply.cluster_time_ns - loop_.now();
-    // Another leader knows nothing of what we hold.
-    if (group_->on_beat(reply)) report_.begin_staggered();
+    // Another leader knows nothing of what we hold. Only a heartbeat's reply names the term.
+    const bool reported_to_unknown = group_->term() == 0 && report_.has_progressed();
+    if (group_->on_beat(reply) || reported_to_unknown) report_.begin_staggered();
     if (loop_.now() - report_.begun_at() >= kReportEvery) report_holdings();
     if (reply.nodes_version != nodes_version_ && !reply.nodes.empty()) {
         nodes_version_ = reply.nodes_version;

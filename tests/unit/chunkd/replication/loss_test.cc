@@ -124,6 +124,24 @@ TEST_CASE("who was taken out before the others lost their last writes leads when
     CHECK((read.bytes == fill('b', 100'000)));
 }
 
+TEST_CASE("a loss is suspected until it is reported or has ended") {
+    Written c;
+    c.metad.commit(kX, c.replica(11, kX)->applied());
+    for (uint64_t node : {11, 12, 13}) c.lose_disk(node);
+    for (uint64_t node : {11, 12, 13}) c.start_again(node);
+    const auto waiting = c.send(11, c.grant(kX, 200), 0, fill('d', 100));
+    c.run_for(kSecond);
+    const auto& driver = *c.servers[11]->driver();
+    REQUIRE(driver.suspected_chunks() == 1);
+    size_t lost = 0;
+    SUBCASE("reported") { lost = 1; }
+    SUBCASE("deleted") { c.metad.rows.erase(kX); }
+    SUBCASE("another member leads") { c.metad.change_members(kX, {12, 13}); }
+    c.run_for(5 * kSecond);
+    CHECK(driver.suspected_chunks() == 0);
+    CHECK(driver.lost_chunks().size() == lost);
+}
+
 TEST_CASE("a chunk that was deleted while its copies were looked for is not lost") {
     Written c;
     c.metad.commit(kX, c.replica(11, kX)->applied());
