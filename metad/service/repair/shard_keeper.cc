@@ -14,6 +14,8 @@ constexpr uint32_t kStripesPerPage = 100;
 constexpr uint32_t kReportedPerTurn = 2'048;
 constexpr size_t kReportsMax = 4'096;     // what is beyond is found by the next report
 constexpr size_t kDoubtsMax = 64 * 1024;  // more wait in their reports
+// Each node may always have this many, so that a backlog does not hide the losses of others.
+constexpr size_t kDoubtsPerNode = 4'096;
 
 }  // namespace
 
@@ -66,7 +68,7 @@ size_t ShardKeeper::doubted() const {
 }
 
 bool ShardKeeper::may_find_losses() const {
-    if (!reports_.empty()) return true;
+    if (has_unread_reports()) return true;
     ChunkId previous;
     for (const auto& [id, node] : doubts_) {
         // Every stripe survives the loss of one shard.
@@ -90,7 +92,7 @@ std::set<ChunkId> ShardKeeper::doubted_or_lost() const {
 }
 
 bool ShardKeeper::is_complete(const StripeRow& stripe) const {
-    return reports_.empty() && is_at_rest(stripe) && !lost_.contains(stripe.id) &&
+    return !has_unread_reports() && is_at_rest(stripe) && !lost_.contains(stripe.id) &&
            online(stripe) == stripe.width();
 }
 
@@ -116,12 +118,27 @@ void ShardKeeper::reported(const wire::ChunkReportT& report) {
     read_reports();
 }
 
+void ShardKeeper::doubt(ChunkId stripe, NodeId node) {
+    if (doubts_.emplace(stripe, node).second) ++doubt_counts_[node];
+}
+
+void ShardKeeper::end_doubt(ChunkId stripe, NodeId node) {
+    doubt_counts_[node] -= doubts_.erase({stripe, node});
+}
+
+bool ShardKeeper::has_unread_reports() const {
+    return std::ranges::any_of(
+        reports_, [this](const Report& one) { return leader_.nodes.usable(one.node); });
+}
+
 // A shard may have been made since the report. An order to mend it costs nothing then.
 void ShardKeeper::read_reports() {
-    for (uint32_t read = 0;
-         read < kReportedPerTurn && !reports_.empty() && doubts_.size() < kDoubtsMax;
-         read += kStripesPerPage) {
-        Report& report = reports_.front();
+    for (uint32_t read = 0; read < kReportedPerTurn; read += kStripesPerPage) {
+        const auto next = std::ranges::find_if(reports_, [this](const Report& one) {
+            return doubts_.size() < kDoubtsMax || doubt_counts_[one.node] < kDoubtsPerNode;
+        });
+        if (next == reports_.end()) return;
+        Report& report = *next;
         const auto page = report.scan.stripes_of_node(leader_.state, report.node, kStripesPerPage);
         report.scan.advance(page);
         for (ChunkId id : page.rows) {
@@ -133,7 +150,7 @@ void ShardKeeper::read_reports() {
                 doubt(id, report.node);
             }
         }
-        if (page.ends_pass) reports_.pop_front();
+        if (page.ends_pass) reports_.erase(next);
     }
 }
 
@@ -143,7 +160,7 @@ void ShardKeeper::mend_doubted() {
         const auto [id, node] = doubt_cursor_ = next == doubts_.end() ? *doubts_.begin() : *next;
         const auto stripe = leader_.state.stripe(id);
         if (!stripe || !(stripe->lies_on(node) || stripe->joiner == node)) {
-            doubts_.erase({id, node});
+            end_doubt(id, node);
             absent_.erase({id, node});
             continue;
         }
@@ -153,7 +170,7 @@ void ShardKeeper::mend_doubted() {
         const bool has_room = leader_.nodes.at(node).free_bytes >= kChunkSize;
         const auto home = has_room ? stray(*stripe, node) : new_home(*stripe, node);
         const Task task{home.value_or(node), stripe->shard_of(node), home.has_value()};
-        if (begin(*row, task, {}) && !task.moves) doubts_.erase({id, node});
+        if (begin(*row, task, {}) && !task.moves) end_doubt(id, node);
     }
 }
 

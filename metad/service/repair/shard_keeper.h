@@ -26,7 +26,7 @@ public:
 
     void tick();  // every beat
     void reported(const wire::ChunkReportT& report);
-    void doubt(ChunkId stripe, NodeId node) { doubts_.emplace(stripe, node); }
+    void doubt(ChunkId stripe, NodeId node);
     void ended(ChunkId stripe, uint64_t order, const Result<uint32_t>& blocks);
     // False: the pace does not allow it now.
     bool move(const ChunkRow& row, NodeId from, NodeId to, Purpose purpose);
@@ -70,7 +70,9 @@ private:
     void note_stray(NodeId node, const wire::HeldChunkT& held);
     void take_strays();
     std::optional<NodeId> stray(const StripeRow& stripe, NodeId old) const;
+    bool has_unread_reports() const;  // of usable nodes
     void read_reports();
+    void end_doubt(ChunkId stripe, NodeId node);
     void mend_doubted();
     void empty(NodeId node, Leaving& leaving);
     bool begin(const ChunkRow& row, const Task& task, Purpose purpose);
@@ -83,6 +85,7 @@ private:
     Rests rests_;
     std::deque<Report> reports_;
     std::set<std::pair<ChunkId, NodeId>> doubts_;
+    std::map<NodeId, size_t> doubt_counts_;
     std::set<std::pair<ChunkId, NodeId>> absent_;  // each is doubted, or being rebuilt in place
     std::pair<ChunkId, NodeId> doubt_cursor_;
     std::set<ChunkId> lost_;

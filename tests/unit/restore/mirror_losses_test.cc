@@ -76,6 +76,13 @@ TEST_CASE("mirror: a site with one failure takes over") {
     MirroredSite& b = sites.b;
     Timer doubts(b.cluster.leading().service().leader()->loop);
     SUBCASE("a chunkd is down") { b.cluster.kill_chunkd(0); }
+    SUBCASE("a chunkd sends heartbeats but does not answer the leader") {
+        b.cluster.network.inspect = [](sim::ProcessId, sim::ProcessId to, const Frame& frame) {
+            return sim::Fate{to == Cluster::chunkd_id(0) &&
+                             frame.method == static_cast<uint16_t>(Method::admin)};
+        };
+        sites.mirror_until([&] { return b.reports("does not accept connections"); });
+    }
     SUBCASE("a shard stays in doubt") {
         const auto stripe = *sites.coded_file().stripe;
         doubts.repeat(kMillisecond, [&b, stripe] {
@@ -84,6 +91,39 @@ TEST_CASE("mirror: a site with one failure takes over") {
         });
     }
     b.cluster.run_for(20 * kSecond);
+    CHECK(b.command("switch").error_text() == "");
+}
+
+TEST_CASE("mirror: the many shards of a dead chunkd hold up neither a switch nor other reports") {
+    SitePair sites;
+    MirroredSite& b = sites.b;
+    const ChunkId stripe = sites.coded_file().stripe->id;
+    b.cluster.kill_chunkd(0);
+    const Nanos end = b.cluster.now() + 20 * kSecond;
+    sites.mirror_until([&] { return b.cluster.now() >= end; });
+    auto& shards = b.cluster.leading().service().leadership()->shards;
+    wire::ChunkReportT nothing;  // as for a removed chunkd
+    nothing.node = Cluster::chunkd_id(0);
+    nothing.end = UINT64_MAX;
+    for (uint64_t i = 1; i <= 80'000; ++i)
+        shards.doubt(ChunkId{stripe.value + i}, NodeId{nothing.node});
+    shards.reported(nothing);
+    CHECK(b.command("switch").error_text() == "");
+    b.lose_replicas(stripe, {1});
+    CHECK(
+        b.soon([&] { return shards.lacks(stripe, NodeId{Cluster::chunkd_id(1)}); }, 20 * kSecond));
+}
+
+TEST_CASE("mirror: a switch does not wait for another volume") {
+    SitePair sites(nullptr, 5);
+    MirroredSite& b = sites.b;
+    const size_t first = (b.cluster.leader() + 1) % 5, second = (first + 1) % 5;
+    const std::string metads =
+        fmt::format("master-{},master-{},master-{}", first + 1, second + 1, b.cluster.leader() + 1);
+    b.order({"POST", "/volumes", {{"name", "v"}, {"on", metads}}});
+    sites.mirror_until([&] { return b.order({"GET", "/volumes/v"})["settled"].flag(); });
+    for (const size_t metad : {first, second}) b.cluster.kill_metad(metad);
+    sites.mirror_until([&] { return b.reports("volume v has no leader"); });
     CHECK(b.command("switch").error_text() == "");
 }
 

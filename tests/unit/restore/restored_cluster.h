@@ -10,7 +10,8 @@
 namespace lumeofs::client_test {
 
 struct RestoredCluster {
-    explicit RestoredCluster(uint64_t seed = 1, size_t chunkds = 3) : cluster(seed, 1, chunkds) {}
+    explicit RestoredCluster(uint64_t seed = 1, size_t chunkds = 3, size_t metads = 1)
+        : cluster(seed, metads, chunkds) {}
 
     metad::StateMachine& state() { return cluster.leading().state(); }
     void check_tables() {

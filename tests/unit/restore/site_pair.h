@@ -30,7 +30,8 @@ struct MirroredSite : RestoredCluster {
 };
 
 struct SitePair {
-    explicit SitePair(void (*prepare_follower)(MirroredSite&) = nullptr) {
+    explicit SitePair(void (*prepare_follower)(MirroredSite&) = nullptr, size_t metads_of_b = 1)
+        : b(3, Cluster::kChunkds, metads_of_b) {
         if (prepare_follower) prepare_follower(b);
         a.put("file", pattern(1, 50'000));
         REQUIRE(line.wait_until_up(a.site, kMinute).is_ok());
@@ -81,7 +82,7 @@ struct SitePair {
         return said;
     }
 
-    MirroredSite a{2}, b{3};
+    MirroredSite a{2}, b;
     Task between_requests;
     mirror::Line line{b.host.loop, [this](const auto& start) { await(start); }, b.site, a.site};
     mirror::Rounds rounds{line, 1, "host"};
