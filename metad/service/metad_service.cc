@@ -36,8 +36,8 @@ struct MetadService::Leadership {
         : leader(std::make_shared<Leader>(loop, consensus, state, settings, prng)),
           configs(*leader, [this](const ChunkRow& row) { return copies.awaits_check(row); }),
           sessions(*leader, configs),
-          marks(*leader, configs),
           copies(*leader, configs),
+          marks(*leader, configs, copies),
           names(*leader, sessions, mirror, [this] { marks.tick_soon(); }),
           mirror(*leader, sessions, names, housekeeper),
           old(*leader, sessions),
@@ -56,6 +56,7 @@ struct MetadService::Leadership {
                  },
                  [this](NodeId primary, ChunkId chunk, uint64_t order) {
                      copies.done(primary, chunk, order);
+                     marks.tick_soon();
                  },
                  [this](const wire::OrderT& order, const Result<uint32_t>& blocks) {
                      if (order.kind == wire::OrderKind::measure_sharing)
@@ -70,7 +71,7 @@ struct MetadService::Leadership {
                  }}),
           housekeeper(*leader, configs, sessions.recovery()),
           planner(*leader, configs, housekeeper.classes()),
-          strays(*leader, copies, housekeeper.shards()),
+          strays(*leader, configs, housekeeper.shards()),
           follower(*leader),
           quick(loop),
           slow(loop) {
@@ -106,8 +107,8 @@ struct MetadService::Leadership {
     std::shared_ptr<Leader> leader;
     ConfigService configs;
     SessionService sessions;
-    MarkTrimmer marks;
     CopyChecks copies;
+    MarkTrimmer marks;
     NamespaceService names;
     MirrorService mirror;
     OldMetadata old;

@@ -181,7 +181,7 @@ void ConfigService::acknowledged(NodeId id, const std::vector<uint64_t>& removal
         if (it == node->removals.end()) continue;
         const bool late = it->second.epoch.value > removals[i + 1];
         if (late && !planted_bug("metad.late_word_counts")) continue;
-        surplus_.emplace_back(leader_.loop.now(), it->first);
+        write_off_when_surplus(it->first);
         node->removals.erase(it);
     }
     tick();
@@ -198,13 +198,19 @@ std::vector<uint64_t> ConfigService::surplus_copies(const ChunkRow& row, size_t 
     return nodes;
 }
 
-// All members have been here for a while, and whoever of them has lost something has said so by
-// now. Else what looks like a copy too many may be the last one.
-bool ConfigService::members_are_sure(const ChunkRow& row) const {
+bool ConfigService::members_have_data(const ChunkRow& row) const {
     return !leader_.nodes.may_be_lost(row) && !(awaits_check_ && awaits_check_(row)) &&
-           std::all_of(row.members.begin(), row.members.end(), [this](NodeId id) {
-               return leader_.nodes.usable(id) &&
-                      leader_.loop.now() - leader_.nodes.at(id).here_since >= kSurplusKept;
+           std::ranges::all_of(row.members, [this](NodeId id) { return leader_.nodes.usable(id); });
+}
+
+void ConfigService::write_off_when_surplus(ChunkId chunk) {
+    surplus_.emplace_back(leader_.loop.now(), chunk);
+}
+
+// The delay covers chunkds of release 0.2.0, which report a loss only after the check has ended.
+bool ConfigService::members_are_sure(const ChunkRow& row) const {
+    return members_have_data(row) && std::ranges::all_of(row.members, [this](NodeId id) {
+               return leader_.loop.now() - leader_.nodes.at(id).here_since >= kSurplusKept;
            });
 }
 
@@ -218,9 +224,9 @@ void ConfigService::write_off_surplus() {
         }
         const auto row = leader_.state.chunk(surplus_.front().second);
         surplus_.pop_front();
-        if (!row || row->joiner) continue;
+        if (!row || row->joiner || row->absent.empty()) continue;
         if (!members_are_sure(*row)) {
-            surplus_.emplace_back(now, row->id);
+            write_off_when_surplus(row->id);
             continue;
         }
         wire::ConfigChangeT change_to_make = change_of(*row);

@@ -62,6 +62,10 @@ public:
     // is.
     std::optional<wire::ConfigChangeT> promotion(const ChunkRow& row) const;
     bool is_running(NodeId id, uint64_t incarnation) const;  // this very start of it
+    // I42: all members are online and checked, and the chunk is not lost. Without this or a
+    // successful copy, no other replica may be written off, because it may be the last one.
+    bool members_have_data(const ChunkRow& row) const;
+    void write_off_when_surplus(ChunkId chunk);  // the replicas of its former members
     // Absent copies that are not needed for `members`, where the nodes know that they are out.
     std::vector<uint64_t> surplus_copies(const ChunkRow& row, size_t members) const;
     // Ignores errors other than those of a connection.

@@ -15,6 +15,7 @@ constexpr size_t kPagesMax = 4096;        // what is beyond is found by the next
 constexpr size_t kChecksMax = 64 * 1024;  // more wait in their pages
 constexpr size_t kChecksPerTurn = 1024;
 constexpr size_t kPromotionsAtOnce = 64;
+constexpr Nanos kCheckHolds = 5 * kBeat;
 
 bool is_member(const ChunkRow& row, NodeId node) {
     return std::find(row.members.begin(), row.members.end(), node) != row.members.end();
@@ -44,7 +45,22 @@ void CopyChecks::reported(const wire::ChunkReportT& report) {
     tick();
 }
 
+void CopyChecks::check_now(const ChunkRow& row) {
+    Check& check = missing_[row.id];
+    check.is_urgent = true;
+    check.nodes.insert(row.members[0]);
+    order(row, &check);
+}
+
+bool CopyChecks::was_just_checked(const ChunkRow& row) const {
+    const auto found = just_checked_.find(row.id);
+    return found != just_checked_.end() && !missing_.contains(row.id) && !row.members.empty() &&
+           found->second.primary == row.members[0] &&
+           found->second.incarnation == leader_.nodes.at(row.members[0]).incarnation;
+}
+
 bool CopyChecks::awaits_check(const ChunkRow& row) const {
+    if (was_just_checked(row)) return leader_.nodes.at(row.members[0]).suspected_chunks != 0;
     return may_lack(row.id) || std::ranges::any_of(row.members, [this](NodeId id) {
                const LiveNode* node = leader_.nodes.find(id);
                return !node || !has_told_all(*node);
@@ -84,6 +100,9 @@ void CopyChecks::look() {
 }
 
 void CopyChecks::tick() {
+    std::erase_if(just_checked_, [this](const auto& one) {
+        return leader_.loop.now() - one.second.at > kCheckHolds;
+    });
     look();
     std::vector<wire::ConfigChangeT> promotions;
     auto it = missing_.upper_bound(cursor_);
@@ -136,7 +155,10 @@ void CopyChecks::done(NodeId primary, ChunkId chunk, uint64_t order) {
     auto it = missing_.find(chunk);
     if (it == missing_.end() || it->second.primary != primary || it->second.order != order) return;
     for (NodeId node : it->second.asked) it->second.nodes.erase(node);
-    if (it->second.nodes.empty()) missing_.erase(it);
+    if (!it->second.nodes.empty()) return;
+    if (it->second.is_urgent)
+        just_checked_[chunk] = {primary, leader_.nodes.at(primary).incarnation, leader_.loop.now()};
+    missing_.erase(it);
 }
 
 void compare_holdings(Leader& leader,

@@ -32,6 +32,9 @@ public:
     void reported(const wire::ChunkReportT& report);
     // Somebody has found that `node` has no copy.
     void doubt(ChunkId chunk, NodeId node) { missing_[chunk].nodes.insert(node); }
+    // Orders a check of this chunk, which then replaces the members' reports for a few seconds.
+    void check_now(const ChunkRow& row);
+    bool was_just_checked(const ChunkRow& row) const;  // by its current primary
     // Every beat.
     void tick();
     // The primary has asked its members, by this order.
@@ -52,6 +55,12 @@ private:
         std::set<NodeId> asked;  // of them, those that the order is about
         NodeId primary;          // that was ordered, and
         uint64_t order = 0;      // the number of the order
+        bool is_urgent = false;
+    };
+    struct Checked {
+        NodeId primary;
+        Incarnation incarnation;
+        Nanos at = 0;
     };
     void look();
     void order(const ChunkRow& row, Check* check);
@@ -61,6 +70,7 @@ private:
     ConfigService& configs_;
     std::deque<Page> pages_;
     std::map<ChunkId, Check> missing_;
+    std::map<ChunkId, Checked> just_checked_;  // by check_now()
     ChunkId cursor_;
     bool promoting_ = false;
 };

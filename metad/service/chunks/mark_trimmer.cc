@@ -127,13 +127,18 @@ void MarkTrimmer::tick_soon() {
 
 // The configuration without members that cannot serve, and absent copies that cannot be reached
 // written off.
-std::optional<wire::ConfigChangeT> MarkTrimmer::without_lost(const ChunkRow& row) const {
+std::optional<wire::ConfigChangeT> MarkTrimmer::without_lost(const ChunkRow& row) {
     if (!leader_.nodes.usable(row.members[0])) return configs_.promotion(row);
     if (leader_.nodes.is_lost(row)) return {};  // one of them may have the last replica
     wire::ConfigChangeT change = change_of(row);
     for (NodeId node : row.absent) {
         if (!leader_.nodes.may_serve(node)) change.written_off.push_back(node.value);
     }
+    // Reports can take minutes, and a new primary does not know of a loss that the old one found.
+    // A member that leaves keeps its replica, so only the write-off waits for the check.
+    const bool is_checked = checks_.was_just_checked(row);
+    if (!is_checked && !change.written_off.empty()) checks_.check_now(row);
+    if (!is_checked || !configs_.members_have_data(row)) change.written_off.clear();
     const uint32_t least = std::max(1u, leader_.state.cluster().min_write_replicas);
     for (NodeId node : row.members) {
         if (!leader_.nodes.may_serve(node) && change.members.size() > least) {

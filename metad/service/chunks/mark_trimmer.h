@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "metad/service/chunks/config_service.h"
+#include "metad/service/chunks/copy_checks.h"
 #include "metad/service/leader/chunk_scan.h"
 #include "metad/service/leader/leader.h"
 
@@ -31,7 +32,8 @@ inline constexpr size_t kMarksPressing = 8;
 
 class MarkTrimmer {
 public:
-    MarkTrimmer(Leader& leader, ConfigService& configs) : leader_(leader), configs_(configs) {}
+    MarkTrimmer(Leader& leader, ConfigService& configs, CopyChecks& checks)
+        : leader_(leader), configs_(configs), checks_(checks) {}
 
     void tick();       // every beat
     void tick_soon();  // whenever a chunk may have been cut
@@ -50,11 +52,12 @@ private:
     static Copy copy_of(const Copies& copies, NodeId node);
     static Epoch least_known(const ChunkRow& row, const Copies& copies);
     void order(const ChunkRow& row, Copies* copies);
-    std::optional<wire::ConfigChangeT> without_lost(const ChunkRow& row) const;
+    std::optional<wire::ConfigChangeT> without_lost(const ChunkRow& row);
     void trim(wire::ApplyTrimMarksT command);
 
     Leader& leader_;
     ConfigService& configs_;
+    CopyChecks& checks_;
     std::map<ChunkId, Copies> known_;    // those that are being trimmed
     std::map<size_t, ChunkScan> scans_;  // by the number of marks
     bool trimming_ = false;

@@ -384,6 +384,7 @@ void Housekeeper::take_out_step(NodeId id) {
     const auto page = scan.of_node(leader_.state, id, kChunksPerStep, again);
     if (page.is_loading) return;
     std::vector<wire::ConfigChangeT> changes;
+    std::vector<ChunkId> unchecked;
     for (const ChunkRow& row : page.rows) {
         wire::ConfigChangeT change = change_of(row);
         if (row.joiner == id) change.joiner = 0;
@@ -391,8 +392,11 @@ void Housekeeper::take_out_step(NodeId id) {
         if (change.members.empty()) continue;  // nobody else ever had it
         if (row.joiner != id && change.members.size() == row.members.size()) {
             // Its old copy is remembered while the chunk may yet need it.
-            const bool whole = row.members.size() >= row.wanted && !leader_.nodes.may_be_lost(row);
-            if (!whole || !leader_.is_removed(id)) continue;
+            if (row.members.size() < row.wanted || !leader_.is_removed(id)) continue;
+            if (!configs_.members_have_data(row)) {
+                unchecked.push_back(row.id);
+                continue;
+            }
             change.written_off = {id.value};
         }
         const auto well = [this](uint64_t node) { return leader_.nodes.usable(NodeId{node}); };
@@ -408,6 +412,7 @@ void Housekeeper::take_out_step(NodeId id) {
             taking_out_.erase(id);
         });
     }
+    for (const ChunkId chunk : unchecked) configs_.write_off_when_surplus(chunk);
     if (!page.ends_pass) {
         scan.advance(page);
         return leader_.loop.post(again);

@@ -47,8 +47,7 @@ bool StrayCopies::is_complete(const ChunkRow& row) const {
     });
     if (!holders_have_reported) return false;
     if (row.stripe) return shards_.is_complete(*row.stripe);
-    return !row.joiner && row.members.size() >= row.wanted && !leader_.nodes.is_lost(row) &&
-           !copies_.awaits_check(row);
+    return !row.joiner && row.members.size() >= row.wanted && configs_.members_have_data(row);
 }
 
 // One command, and so one node, per turn.

@@ -10,15 +10,15 @@
 #include <map>
 #include <utility>
 
-#include "metad/service/chunks/copy_checks.h"
+#include "metad/service/chunks/config_service.h"
 #include "metad/service/repair/shard_keeper.h"
 
 namespace lumeofs::metad {
 
 class StrayCopies {
 public:
-    StrayCopies(Leader& leader, const CopyChecks& copies, const ShardKeeper& shards)
-        : leader_(leader), copies_(copies), shards_(shards) {}
+    StrayCopies(Leader& leader, const ConfigService& configs, const ShardKeeper& shards)
+        : leader_(leader), configs_(configs), shards_(shards) {}
 
     void reported(const wire::ChunkReportT& report);
     void tick();  // every beat
@@ -29,7 +29,7 @@ private:
     bool is_complete(const ChunkRow& row) const;
 
     Leader& leader_;
-    const CopyChecks& copies_;
+    const ConfigService& configs_;
     const ShardKeeper& shards_;
     std::map<Copy, Nanos> reported_at_;
     Copy cursor_;

@@ -109,6 +109,24 @@ TEST_CASE("a former member keeps its replica until those of the members are chec
     CHECK(kept_later() == 0);
 }
 
+TEST_CASE("the check of one chunk replaces the reports of its members for a moment") {
+    CheckedCopies t;
+    ChunkRow row = t.rows[0];
+    LiveNode& primary = t.leader->nodes.at(row.members[0]);
+    t.checks.check_now(row);
+    REQUIRE(t.ordered() == Chunks{row.id});
+    CHECK(t.checks.awaits_check(row));
+    t.checks.done(primary.node, row.id, primary.orders.begin()->first);
+    CHECK(!t.checks.awaits_check(row));
+    SUBCASE("another chunk") { row = t.rows[1]; }
+    SUBCASE("another primary") { std::swap(row.members[0], row.members[1]); }
+    SUBCASE("a restart") { ++primary.incarnation.value; }
+    SUBCASE("a report without it") { t.report(12, {}); }
+    SUBCASE("later") { t.loop.run_for(10 * kSecond); }
+    t.checks.tick();
+    CHECK(t.checks.awaits_check(row));
+}
+
 TEST_CASE("losses may be found while no member is known to have its replica") {
     CheckedCopies t;
     CHECK(t.checks.may_find_losses());

@@ -16,6 +16,10 @@ struct MarkedChunks : LeaderFixture {
             if (!leader->nodes.usable(NodeId{id})) continue;
             auto orders = std::exchange(leader->nodes.at(NodeId{id}).orders, {});
             for (const auto& [number, order] : orders) {
+                if (order.kind == wire::OrderKind::check_copies) {
+                    if (does_checks) checks.done(NodeId{id}, ChunkId{order.grant->chunk}, number);
+                    continue;
+                }
                 REQUIRE(order.kind == wire::OrderKind::adopt);
                 ++obeyed;
                 trimmer.adopted(NodeId{id}, ChunkId{order.grant->chunk}, Epoch{order.grant->epoch});
@@ -31,8 +35,11 @@ struct MarkedChunks : LeaderFixture {
         run();
         return errc;
     }
-    ConfigService configs{*leader};
-    MarkTrimmer trimmer{*leader, configs};
+    ConfigService configs{*leader,
+                          [this](const ChunkRow& row) { return checks.awaits_check(row); }};
+    CopyChecks checks{*leader, configs};
+    MarkTrimmer trimmer{*leader, configs, checks};
+    bool does_checks = true;
     uint64_t ino = 0;
     uint64_t offset = 10;
     uint64_t obeyed = 0;
@@ -96,6 +103,28 @@ TEST_CASE("no replica of a lost chunk is written off when marks press") {
     }
     CHECK(t.row().members.size() == 3);
     CHECK(t.leader->state.garbage_of_node(NodeId{13}, ChunkId{}, 9).empty());
+}
+
+TEST_CASE("marks cost a former member its replica only when the members have theirs") {
+    MarkedChunks t;
+    LiveNode& primary = t.leader->nodes.at(t.row().members[0]);
+    for (uint64_t id : {11, 12}) t.leader->nodes.at(NodeId{id}).holdings_reported = true;
+    SUBCASE("the check has not ended") { t.does_checks = false; }
+    SUBCASE("the primary suspects a loss") { primary.suspected_chunks = 1; }
+    SUBCASE("the primary has not named all lost chunks") { primary.names_all_lost = false; }
+    t.kill(13);
+    for (size_t i = 0; i < kMarksPressing + 4; ++i) {
+        REQUIRE(t.shrink() == Errc::ok);
+        t.obey();
+    }
+    CHECK(t.row().absent == std::vector{NodeId{13}});
+    t.does_checks = primary.names_all_lost = true;
+    primary.suspected_chunks = 0;
+    t.trimmer.tick();
+    t.obey();
+    t.trimmer.tick();
+    t.run();
+    CHECK(t.row().absent.empty());
 }
 
 TEST_CASE("the tail of an ended session is cut when the marks that were in its way are gone") {
