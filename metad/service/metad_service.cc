@@ -34,7 +34,10 @@ struct MetadService::Leadership {
                const ServiceSettings& settings,
                Prng prng)
         : leader(std::make_shared<Leader>(loop, consensus, state, settings, prng)),
-          configs(*leader, [this](const ChunkRow& row) { return copies.awaits_check(row); }),
+          configs(
+              *leader,
+              [this](const ChunkRow& row) { return copies.awaits_check(row); },
+              [this](ChunkId chunk, NodeId primary) { copies.doubt(chunk, primary); }),
           sessions(*leader, configs),
           copies(*leader, configs),
           marks(*leader, configs, copies),
@@ -56,7 +59,7 @@ struct MetadService::Leadership {
                  },
                  [this](NodeId primary, ChunkId chunk, uint64_t order) {
                      copies.done(primary, chunk, order);
-                     marks.tick_soon();
+                     marks.checked(chunk);
                  },
                  [this](const wire::OrderT& order, const Result<uint32_t>& blocks) {
                      if (order.kind == wire::OrderKind::measure_sharing)

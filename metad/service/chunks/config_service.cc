@@ -109,6 +109,7 @@ void ConfigService::change(std::vector<wire::ConfigChangeT> changes,
         Wait wait = wait_for(others, done);
         for (auto& grant : reply->grants) {
             const ChunkRow& old = before.at(grant->chunk);
+            pass_on_loss(old, NodeId{grant->members[0]});
             for (NodeId node : old.members) {
                 const auto& members = grant->members;
                 if (std::find(members.begin(), members.end(), node.value) != members.end()) {
@@ -125,6 +126,13 @@ void ConfigService::change(std::vector<wire::ConfigChangeT> changes,
         waits_.push_back(std::move(wait));
         tick();
     });
+}
+
+// Only the primary knows of a loss, so its successor must check the chunk again (I42).
+void ConfigService::pass_on_loss(const ChunkRow& old, NodeId primary) {
+    const LiveNode* before = leader_.nodes.find(old.members[0]);
+    if (!recheck_ || !before || primary == old.members[0]) return;
+    if (leader_.nodes.may_be_lost(old) || before->suspected_chunks != 0) recheck_(old.id, primary);
 }
 
 void ConfigService::tell(const std::vector<ChunkRow>& rows, Grants done) {

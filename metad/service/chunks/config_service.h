@@ -26,8 +26,9 @@ class ConfigService {
 public:
     // A member may lack its replica, and the primary has not checked that yet.
     using AwaitsCheck = std::function<bool(const ChunkRow&)>;
-    explicit ConfigService(Leader& leader, AwaitsCheck awaits_check = {})
-        : leader_(leader), awaits_check_(std::move(awaits_check)) {}
+    using Recheck = std::function<void(ChunkId, NodeId primary)>;
+    explicit ConfigService(Leader& leader, AwaitsCheck awaits_check = {}, Recheck recheck = {})
+        : leader_(leader), awaits_check_(std::move(awaits_check)), recheck_(std::move(recheck)) {}
 
     // A client could not use `report.node` for the chunk. Answers with the grant to use now: at
     // once if the configuration is newer than the client's or the node is well, else when the
@@ -111,11 +112,13 @@ private:
                          std::shared_ptr<wire::ConfigReplyT> reply,
                          Grants answer);
 
+    void pass_on_loss(const ChunkRow& old, NodeId primary);
     bool members_are_sure(const ChunkRow& row) const;
     void write_off_surplus();
 
     Leader& leader_;
     AwaitsCheck awaits_check_;
+    Recheck recheck_;
     std::multiset<std::pair<ChunkId, Epoch>>
         unseen_;  // changes of that epoch without an answer yet
     std::vector<Wait> waits_;

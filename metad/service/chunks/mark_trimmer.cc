@@ -116,6 +116,12 @@ void MarkTrimmer::adopted(NodeId node, ChunkId chunk, Epoch epoch) {
     tick_soon();
 }
 
+// The result expires, so the chunk must not wait for its turn.
+void MarkTrimmer::checked(ChunkId chunk) {
+    known_.try_emplace(chunk);
+    tick_soon();
+}
+
 // Once for all that a heartbeat brings.
 void MarkTrimmer::tick_soon() {
     if (std::exchange(due_, true)) return;
@@ -134,7 +140,7 @@ std::optional<wire::ConfigChangeT> MarkTrimmer::without_lost(const ChunkRow& row
     for (NodeId node : row.absent) {
         if (!leader_.nodes.may_serve(node)) change.written_off.push_back(node.value);
     }
-    // Reports can take minutes, and a new primary does not know of a loss that the old one found.
+    // Truncations wait for this, and the members' reports can take minutes.
     // A member that leaves keeps its replica, so only the write-off waits for the check.
     const bool is_checked = checks_.was_just_checked(row);
     if (!is_checked && !change.written_off.empty()) checks_.check_now(row);

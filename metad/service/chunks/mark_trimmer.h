@@ -10,8 +10,7 @@
 //
 // A copy whose node is away would hold the marks up for ever: when they press (kMarksPressing), a
 // member that is away is taken out, as far as min_write_replicas allows, and an absent copy is
-// written off: it goes when its node comes back, and a new one is filled. Chunks that have to wait
-// for a node are left alone and looked at in turn, so that they hold up no others.
+// written off once the primary has checked the chunk: it goes when its node comes back, and a new one is filled. Chunks that have to wait for a node are left alone and looked at in turn, so that they hold up no others.
 //
 // Transitions of what is known of (chunk, node): nothing -> ordered (order given) -> epoch known
 // (the node reported it done); forgotten when the chunk has few marks again, must wait for a node,
@@ -39,6 +38,7 @@ public:
     void tick_soon();  // whenever a chunk may have been cut
     // The node has `epoch` of the chunk on its disk.
     void adopted(NodeId node, ChunkId chunk, Epoch epoch);
+    void checked(ChunkId chunk);  // by its primary
 
 private:
     struct Copy {

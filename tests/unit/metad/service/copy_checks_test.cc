@@ -52,7 +52,8 @@ struct CheckedCopies : LeaderFixture {
     }
     std::vector<ChunkRow> rows;  // by rising number
     ConfigService configs{*leader,
-                          [this](const ChunkRow& row) { return checks.awaits_check(row); }};
+                          [this](const ChunkRow& row) { return checks.awaits_check(row); },
+                          [this](ChunkId chunk, NodeId primary) { checks.doubt(chunk, primary); }};
     CopyChecks checks{*leader, configs};
     int files = 0;
 };
@@ -125,6 +126,23 @@ TEST_CASE("the check of one chunk replaces the reports of its members for a mome
     SUBCASE("later") { t.loop.run_for(10 * kSecond); }
     t.checks.tick();
     CHECK(t.checks.awaits_check(row));
+}
+
+TEST_CASE("a new primary checks a chunk that the old one may have found lost") {
+    CheckedCopies t;
+    for (uint64_t id : {11, 12, 13}) t.leader->nodes.at(NodeId{id}).holdings_reported = true;
+    const ChunkRow old = t.rows[0];
+    LiveNode& primary = t.leader->nodes.at(old.members[0]);
+    Chunks expected{old.id};
+    SUBCASE("named") { primary.lost = {old.id.value}; }
+    SUBCASE("suspected") { primary.suspected_chunks = 1; }
+    SUBCASE("healthy") { expected.clear(); }
+    t.kill(primary.node.value);
+    t.configs.change({t.configs.promotion(old).value()}, [](const auto&) {});
+    t.run();
+    CHECK(t.configs.members_have_data(*t.fs.sm->chunk(old.id)) == expected.empty());
+    t.checks.tick();
+    CHECK(t.ordered() == expected);
 }
 
 TEST_CASE("losses may be found while no member is known to have its replica") {

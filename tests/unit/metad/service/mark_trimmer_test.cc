@@ -17,7 +17,9 @@ struct MarkedChunks : LeaderFixture {
             auto orders = std::exchange(leader->nodes.at(NodeId{id}).orders, {});
             for (const auto& [number, order] : orders) {
                 if (order.kind == wire::OrderKind::check_copies) {
-                    if (does_checks) checks.done(NodeId{id}, ChunkId{order.grant->chunk}, number);
+                    if (!does_checks) continue;
+                    checks.done(NodeId{id}, ChunkId{order.grant->chunk}, number);
+                    trimmer.checked(ChunkId{order.grant->chunk});
                     continue;
                 }
                 REQUIRE(order.kind == wire::OrderKind::adopt);
@@ -165,6 +167,29 @@ TEST_CASE("chunks whose marks cannot go do not hold up others") {
         REQUIRE(t.shrink() == Errc::ok);
         t.obey();
     }
+}
+
+TEST_CASE("a checked chunk does not wait for its next turn") {
+    MarkedChunks t;
+    t.kill(13);
+    t.does_checks = false;
+    for (int i = 0; i < 200; ++i) {
+        t.ino = t.fs.big_file(kRoot, "f" + std::to_string(i), 100);
+        for (uint64_t cut = 1; cut <= kMarksPressing; ++cut) {
+            t.fs.truncate(t.ino, 1000);
+            REQUIRE(errc(t.fs.truncate(t.ino, cut)) == Errc::ok);
+        }
+    }
+    for (int turn = 0; turn < 4; ++turn) {
+        t.trimmer.tick();
+        t.obey();
+    }
+    t.does_checks = true;
+    t.trimmer.tick();
+    const size_t ordered = t.checks.pending();
+    REQUIRE(ordered > 0);
+    t.obey();
+    CHECK(t.leader->state.garbage_of_node(NodeId{13}, ChunkId{}, 999).size() == ordered);
 }
 
 TEST_CASE("a tail that cannot be cut yet does not hold up those of sessions that end later") {
