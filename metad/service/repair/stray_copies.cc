@@ -28,11 +28,13 @@ void StrayCopies::reported(const wire::ChunkReportT& report) {
     if (!leader_.format().has(Feature::stray_replica_removal)) return;
     const NodeId node{report.node};
     for (const auto& held : report.chunks) {
-        if (reported_at_.size() == kStraysMax) return;
+        if (strays_.size() == kStraysMax) return;
         const ChunkId copy{held->chunk};
         const auto row = leader_.state.any_chunk(copy);
-        if (row && is_unlisted(*row, node, copy))
-            reported_at_.try_emplace({node, copy}, leader_.loop.now());
+        if (!row || !is_unlisted(*row, node, copy)) continue;
+        Stray& stray =
+            strays_.try_emplace({node, copy}, Stray{leader_.loop.now(), {}}).first->second;
+        stray.epoch = std::max(Epoch{held->epoch}, row->epoch);
     }
 }
 
@@ -53,29 +55,32 @@ bool StrayCopies::is_complete(const ChunkRow& row) const {
 // One command, and so one node, per turn.
 void StrayCopies::tick() {
     // The search after a restore may still need any replica.
-    if (reported_at_.empty() || record::UnlocatedChunks::exists(leader_.records())) return;
-    auto at = reported_at_.upper_bound(cursor_);
-    if (at == reported_at_.end()) at = reported_at_.begin();
+    if (strays_.empty() || record::UnlocatedChunks::exists(leader_.records())) return;
+    auto at = strays_.upper_bound(cursor_);
+    if (at == strays_.end()) at = strays_.begin();
     const NodeId node = at->first.first;
     wire::ApplyCondemnT command;
     command.node = node.value;
-    for (size_t left = kStraysPerTurn;
-         left > 0 && at != reported_at_.end() && at->first.first == node;
+    for (size_t left = kStraysPerTurn; left > 0 && at != strays_.end() && at->first.first == node;
          --left) {
         cursor_ = at->first;
         const ChunkId copy = cursor_.second;
         const auto row = leader_.state.any_chunk(copy);
         const bool is_stray = row && is_unlisted(*row, node, copy);
-        if (is_stray && !is_complete(*row)) at->second = leader_.loop.now();
-        if (is_stray && leader_.loop.now() - at->second < kStrayKept) {
+        if (is_stray && !is_complete(*row)) at->second.since = leader_.loop.now();
+        if (is_stray && leader_.loop.now() - at->second.since < kStrayKept) {
             ++at;
             continue;
         }
-        at = reported_at_.erase(at);
-        if (!is_stray) continue;
-        command.chunks.push_back(copy.value);
-        // Older than any epoch in which the node could join again.
-        command.epochs.push_back(row->stripe ? 0 : row->epoch.value - 1);
+        if (is_stray) {
+            command.chunks.push_back(copy.value);
+            // Older than any epoch in which the node could join again.
+            command.epochs.push_back(row->stripe ? 0 : row->epoch.value - 1);
+        } else if (leader_.state.was_deleted(copy)) {  // that reaches only the listed nodes
+            command.chunks.push_back(copy.value);
+            command.epochs.push_back(at->second.epoch.value);
+        }
+        at = strays_.erase(at);
     }
     if (command.chunks.empty()) return;
     LFS_LOG(info,

@@ -25,13 +25,17 @@ public:
 
 private:
     using Copy = std::pair<NodeId, ChunkId>;  // a shard has the ID of its stripe
+    struct Stray {
+        Nanos since = 0;
+        Epoch epoch;  // the newest that the node may have
+    };
 
     bool is_complete(const ChunkRow& row) const;
 
     Leader& leader_;
     const ConfigService& configs_;
     const ShardKeeper& shards_;
-    std::map<Copy, Nanos> reported_at_;
+    std::map<Copy, Stray> strays_;
     Copy cursor_;
 };
 

@@ -143,6 +143,24 @@ TEST_CASE("last replica: a removed server is forgotten after the members have re
     CHECK(site.soon([&] { return !site.is_remembered(); }));
 }
 
+TEST_CASE("a readmitted server loses its surplus replica, also if the file is deleted meanwhile") {
+    FormerMember site;
+    site.remove_former();
+    REQUIRE(site.soon([&] { return !site.is_remembered(); }));
+    site.await_deletions();
+    const size_t server = FormerMember::index_of(site.former);
+    const auto has_replica = [&, chunk = site.row().id] {
+        return site.cluster.servers().chunkd(server).chunkd->store()->meta(chunk).is_ok();
+    };
+    site.order({"POST", "/nodes/" + site.former.to_string() + "/readmit"});
+    site.cluster.start_chunkd(server);
+    site.cluster.run_for(10 * kSecond);
+    REQUIRE(has_replica());
+    SUBCASE("kept") {}
+    SUBCASE("deleted") { REQUIRE(site.user.unlink(kRootInode, "file").is_ok()); }
+    CHECK(site.soon([&] { return !has_replica(); }, 5 * kMinute));
+}
+
 TEST_CASE("a chunkd reports again if the leader fails before it has answered a heartbeat") {
     RestoredCluster site;
     const auto has_reported = [&] {
