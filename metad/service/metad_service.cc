@@ -78,28 +78,32 @@ struct MetadService::Leadership {
           follower(*leader),
           quick(loop),
           slow(loop) {
-        quick.repeat(kQuickTick, [this, settings] {
-            apply_settings(*leader, settings);
-            configs.tick();
-            sessions.tick();
-            old.tick();
-            if (leader->settings.group != 0) follower.tick();
-            if (may_plan()) leader->lease_lengths.tick();
-            if (may_plan()) mirror.go_on();
-            housekeeper.move();
-            if (may_plan()) planner.go_on();
-        });
-        slow.repeat(kBeat, [this] {
-            if (!sessions.recovery().is_running()) sessions.orphans().tick();
-            housekeeper.tick();
-            marks.tick();
-            copies.tick();
-            leader->passes.tick();
-            if (!may_plan()) return;
-            housekeeper.shards().tick();
-            planner.tick();
-            strays.tick();
-        });
+        quick.repeat(kQuickTick, [this, settings] { quick_tick(settings); });
+        slow.repeat(kBeat, [this] { beat(); });
+    }
+
+    void quick_tick(const ServiceSettings& settings) {
+        apply_settings(*leader, settings);
+        configs.tick();
+        sessions.tick();
+        old.tick();
+        if (leader->settings.group != 0) follower.tick();
+        if (may_plan()) leader->lease_lengths.tick();
+        if (may_plan()) mirror.go_on();
+        housekeeper.move();
+        if (may_plan()) planner.go_on();
+    }
+
+    void beat() {
+        if (!sessions.recovery().is_running()) sessions.orphans().tick();
+        housekeeper.tick();
+        marks.tick();
+        copies.tick();
+        leader->passes.tick();
+        if (!may_plan()) return;
+        housekeeper.shards().tick();
+        planner.tick();
+        strays.tick();
     }
 
     // Metadata that may be old must not give up a job or a move that has ended since [18].
