@@ -52,7 +52,7 @@ def release_build(release):
     if result.returncode != 0:
         sys.exit(result.returncode)
     build = result.stdout.rstrip("\n")
-    os.environ["LUMEO_BUILD_" + release.replace(".", "_")] = build
+    os.environ["LUMEO_BUILD_" + release] = build
     return build
 
 
