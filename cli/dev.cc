@@ -87,8 +87,6 @@ Result<Place> plan_place(const DevOptions& options) {
     DevShape& shape = place.shape;
     const DevShape before = shape;
     if (!known) shape.embedded = options.embedded, shape.secure = options.secure;
-    if (options.s3 && access((own_directory() + "/lumeofs-s3").c_str(), X_OK) != 0)
-        return Status(Errc::config, "--s3 needs the program lumeofs-s3: install that package");
     shape.s3 = shape.s3 || options.s3;
     shape.metads = options.metads.value_or(shape.embedded ? 1 : shape.metads);
     shape.chunkds = options.chunkds.value_or(shape.chunkds);
@@ -109,6 +107,11 @@ Result<Place> plan_place(const DevOptions& options) {
                           std::to_string(before.base_port) + " on, mounted at " + before.mount +
                           "; use another --dir, or lumeofs dev down --purge");
     }
+    const auto lacks = [](const char* program) {
+        return access((own_directory() + "/" + program).c_str(), X_OK) != 0;
+    };
+    if (shape.s3 && lacks("lumeofs-s3")) return program_missing("lumeofs-s3", "lumeofs-s3");
+    if (shape.embedded && lacks("lumeofs-embedded")) return program_missing("lumeofs-embedded", "");
     place.daemons = processes_of(place.dir, shape);
     return place;
 }

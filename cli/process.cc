@@ -194,6 +194,13 @@ std::string own_directory() {
     return path.substr(0, path.rfind('/'));
 }
 
+Status program_missing(const std::string& program, const std::string& package) {
+    return Status(Errc::noent,
+                  program + " is not in " + own_directory() + ": " +
+                      (package.empty() ? "" : "install the package " + package + ", or ") +
+                      "build it in the source tree with `scripts/dev programs " + program + "`");
+}
+
 bool write_whole_file(const std::string& path, const std::string& text) {
     const std::string fresh = path + ".new";
     // Others may write in the directory, and have left a link of that name.

@@ -49,6 +49,8 @@ void look_again_later(Nanos pause = 20 * kMillisecond);
 
 // Directory of the running executable, "" if unknown.
 std::string own_directory();
+// Errc::noent: `program` is not in that directory, with the ways to get it. `package` may be "".
+Status program_missing(const std::string& program, const std::string& package);
 bool write_whole_file(const std::string& path, const std::string& text);  // by rename
 Result<std::string> read_whole_file(const std::string& path, size_t size_max = SIZE_MAX);
 // The trimmed argument or, for "-", the first line of standard input that is not a comment.

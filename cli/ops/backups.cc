@@ -153,12 +153,10 @@ int run_metad_tool(const Call& call, const char* command, const std::vector<std:
     std::vector<char*> arguments;
     for (std::string& word : words) arguments.push_back(word.data());
     arguments.push_back(nullptr);
-    if (!call.as_json()) execv(arguments[0], arguments.data());
-    return backup_failed(
-        call,
-        call.as_json()
-            ? Status(Errc::inval, "this command has no --json")
-            : Status(Errc::noent, words[0] + " is missing: it comes with lumeofs-metad"));
+    if (call.as_json())
+        return backup_failed(call, Status(Errc::inval, "this command has no --json"));
+    execv(arguments[0], arguments.data());
+    return backup_failed(call, program_missing("lumeofs-metad-tool", "lumeofs-metad"));
 }
 
 // The leader asks all chunkds first. Only the last answer is fetched with all its pages.

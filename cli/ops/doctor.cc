@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 
+#include "cli/dev_advice.h"
 #include "cli/ops/ops.h"
 
 namespace lumeofs::cli {
@@ -238,7 +239,7 @@ int doctor(Call& call) {
     const Json found = {{"nodes", visit.nodes},
                         {"links", visit.links},
                         {"can_mount", access("/dev/fuse", R_OK | W_OK) == 0},
-                        {"problems", visit.findings}};
+                        {"problems", with_dev_advice(call, visit.findings)}};
     call.tell({200, found}, [&visit](const Json& all) {
         return table_text(all["nodes"],
                           "NODE=id ADDRESS=address RELEASE=release DISK-P99=io_latency_ms") +

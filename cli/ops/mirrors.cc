@@ -112,8 +112,8 @@ int run_mirror(Call& call, const char* command) {
     if (call.as_json())
         return call.complain(api_error(400, "bad_request", "this command has no --json"));
     execv(arguments[0], arguments.data());
-    return call.complain(
-        api_error(404, "not_found", words[0] + " is missing: it comes with lumeofs-metad"));
+    const Status missing = program_missing("lumeofs-mirror", "lumeofs-metad");
+    return call.complain(api_error(404, "not_found", std::string(missing.text())));
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 // What is wrong: status, explain, events, mute, clients; and the API as it is.
 #include <unistd.h>
 
+#include "cli/dev_advice.h"
 #include "cli/ops/ops.h"
 #include "cli/process.h"
 #include "common/admin/problem_table.h"
@@ -117,11 +118,14 @@ std::string status_text(const Json& status) {
 }
 
 ApiAnswer ask_status(Call& call) {
-    const ApiAnswer answer = call.ask("GET /cluster/status");
-    if (answer.error_code() != "no_leader") return answer;
-    const std::vector<ApiAnswer> metads = call.ask_metads();
-    return std::ranges::any_of(metads, &ApiAnswer::is_ok) ? ApiAnswer{200, judge_group(metads)}
-                                                          : answer;
+    ApiAnswer answer = call.ask("GET /cluster/status");
+    if (answer.error_code() == "no_leader") {
+        const std::vector<ApiAnswer> metads = call.ask_metads();
+        if (std::ranges::any_of(metads, &ApiAnswer::is_ok)) answer = {200, judge_group(metads)};
+    }
+    if (answer.is_ok())
+        answer.json.set("problems", with_dev_advice(call, answer.json["problems"].items()));
+    return answer;
 }
 
 int tell_nagios(const ApiAnswer& answer) {

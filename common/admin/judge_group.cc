@@ -8,6 +8,10 @@
 
 namespace lumeofs {
 
+std::string start_command(std::string_view role, const std::string& address) {
+    return fmt::format("ssh {} systemctl start lumeofs-{}", host_of(address), role);
+}
+
 Json judge_group(const std::vector<ApiAnswer>& metads) {
     constexpr ProblemCode kKind = "NO_LEADER";
     std::vector<Json> next;
@@ -23,8 +27,7 @@ Json judge_group(const std::vector<ApiAnswer>& metads) {
             next.push_back(
                 {{"text",
                   "start the metadata server at " + own["address"].text() + " if it is stopped"},
-                 {"command",
-                  "ssh " + host_of(own["address"].text()) + " systemctl start lumeofs-metad"}});
+                 {"command", start_command("metad", own["address"].text())}});
         } else if (!own["trouble"].is_null()) {
             // A metad that has the data knows what comes first.
             next.insert(has_log ? next.begin() : next.end(),

@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "common/admin/judge_group.h"
 #include "common/base/words.h"
 #include "metad/admin/health/chunk_problems.h"
 #include "metad/admin/health/chunk_titles.h"
@@ -19,8 +20,7 @@ using fmt::format;
 using wire::NodeState;
 
 Problem::Step look_at_host(const std::string& address, std::string_view role) {
-    return {"start it if it is stopped",
-            format("ssh {} systemctl start lumeofs-{}", host_of(address), role)};
+    return {"start it if it is stopped", start_command(role, address)};
 }
 
 // --- chunkds -------------------------------------------------------------------------------------

@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """The programs work, or name the cause, on hosts unlike the developers'. See README.md."""
 import os
+import re
 import shutil
+import subprocess
 import tempfile
 from pathlib import Path
 
 import pytest
-from lab import BUILD, TOP, sh
+from lab import BUILD, TOP, sh, until
 
 UP = "bin/lumeofs dev up --dir cluster --metads 1 --chunkds 1"
 DOWN = "bin/lumeofs dev down --dir cluster --purge"
@@ -51,6 +53,35 @@ def test_a_cluster_on_one_disk_counts_it_once_and_names_its_http_port() -> None:
 def test_an_embedded_cluster_serves_and_refuses_a_live_upgrade():
     sh(f"{UP} --embedded; {WRITE_AND_READ}")
     sh("bin/lumeofs upgrade mount cluster/mnt", "it is an embedded cluster", 1)
+
+
+@pytest.mark.parametrize("command, program", [
+    (f"{UP} --embedded", "embedded"), (f"{UP} --s3", "s3"),
+    ("bin/lumeofs backup extract cluster / --to files", "metad-tool")])
+def test_a_missing_program_is_named_with_its_remedy(command, program):
+    sh("rm bin/lumeofs-embedded")
+    sh(command, f"`scripts/dev programs lumeofs-{program}`", 1)
+    assert not Path("cluster").exists()
+
+
+def test_the_advice_for_a_local_cluster_starts_its_daemons():
+    sh(UP.replace("--metads 1", "--metads 3"))
+
+    def advice():
+        status = subprocess.run("bin/lumeofs status --dir cluster", shell=True, text=True,
+                                stdout=subprocess.PIPE).stdout
+        assert "ssh" not in status and "systemctl" not in status, status
+        return sorted(set(re.findall(r"lumeofs dev start (\w+) --dir (.*)", status)))
+
+    stopped = []
+    for names in (["chunkd1", "metad3"], ["metad2"]):  # with a leader, and then without
+        for name in names:
+            sh(f"bin/lumeofs dev stop {name} --dir cluster")
+        stopped = sorted(stopped[1:] + names)
+        until(lambda: [name for name, _ in advice()] == stopped)
+    for name, place in advice():
+        sh(f"bin/lumeofs dev start {name} --dir {place}")
+    until(lambda: [name for name, _ in advice()] == ["chunkd1"])
 
 
 @pytest.mark.parametrize("policy", ["MaxProtocol = TLSv1.2", "CipherString = DEFAULT@SECLEVEL=4"])

@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+// Adapts the advice of `status` and `doctor` to a local cluster, whose daemons have no systemd
+// units. Blocking; single-thread: main.
+#pragma once
+
+#include "cli/call.h"
+
+namespace lumeofs::cli {
+
+// The problems, with `lumeofs dev start` in each step that starts a daemon of the local cluster.
+std::vector<Json> with_dev_advice(const Call& call, std::vector<Json> problems);
+
+}  // namespace lumeofs::cli
