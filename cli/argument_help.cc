@@ -5,13 +5,15 @@
 namespace lumeofs::cli {
 namespace {
 
+constexpr bool kIsPath = true;
+
 constexpr Word kWords[] = {
     {"ARGUMENTS", "Request arguments as a JSON object"},
     {"BACKUP", "Backup file, or a backup directory to use its latest state"},
     {"CHUNK", "Chunk ID, as shown in logs"},
-    {"CLONE", "Path of the clone, in the file system or in a mount"},
+    {"CLONE", "Path of the clone, in the file system or in a mount", kIsPath},
     {"CODE", "Problem code shown by `lumeofs status`, such as NODE_DOWN"},
-    {"FILE", "Path in the file system or in a mount, or inode number"},
+    {"FILE", "Path in the file system or in a mount, or inode number", kIsPath},
     {"FOLDER", "Backup directory (default: that of the schedule)"},
     {"CLASS", "Storage class: ssd, hdd, a name of your own, or auto to detect it"},
     {"DISK", "Mount point or data directory on the chunk server, such as /disk1"},
@@ -31,8 +33,8 @@ constexpr Word kWords[] = {
     {"OWNER", "USER, USER:GROUP or :GROUP, as names or numeric IDs"},
     {"PATH", "Route under /api/v1; /routes lists them"},
     {"POLICY", "Storage policy: replica:3, ec:4+2, replica:3@ssd,cold=7d,ec:4+2@hdd …"},
-    {"REMOTE", "Path in the file system or in a mount"},
-    {"LOCKED", "Locked file: path in the file system or in a mount, or inode number"},
+    {"REMOTE", "Path in the file system or in a mount", kIsPath},
+    {"LOCKED", "Locked file: path in the file system or in a mount, or inode number", kIsPath},
     {"SESSION", "Session ID shown by `lumeofs client list`"},
     {"SITE",
      "Token from `token create --mirror` at the other site (- for standard input), or its metadata "
@@ -77,7 +79,7 @@ constexpr Word kWords[] = {
     {"--every=TIME", "Interval between mirror snapshots (default: 5m)"},
     {"--expires=TIME",
      "Lifetime or date, such as 90d or 2027-01-31 (default: unlimited; 1d for server join tokens)"},
-    {"--export=REMOTE", "Directory that the token gives access to (default: /)"},
+    {"--export=REMOTE", "Directory that the token gives access to (default: /)", kIsPath},
     {"--files=N", "Confirm deleting all N files of the volume"},
     {"--for=TIME", "Duration, such as 30m or 4h, up to 7d (default: 4h)"},
     {"--for-good", "Confirm the deletion; a new mirror needs an empty secondary site"},
@@ -85,6 +87,7 @@ constexpr Word kWords[] = {
      "The other site is lost: continue from the last mirror snapshot, without later changes"},
     {"--from=FILE", "Install this certificate and key, in one PEM file (- for standard input)"},
     {"--from=NODE", "Metadata server to back up from"},
+    {"--from-root", "Paths start at the root of the volume, whatever this host has mounted"},
     {"--grace=TIME", "How long a soft limit may be exceeded (default: 7d)"},
     {"--group=GROUP", "Name or numeric ID of a group"},
     {"--host=HOST", "Break only the locks of this host, as shown by `lumeofs client locks`"},
@@ -122,6 +125,7 @@ constexpr Word kWords[] = {
     {"--nagios", "Print one line and exit with a Nagios status, 0 to 3"},
     {"--name=NAME", "Name of the token, such as web or anna"},
     {"--names=LIST", "Further host names and addresses under which clients reach the host"},
+    {"--new-key", "Replace a lost cluster key; every host then needs a new key"},
     {"--net=LIST", "Allow only these networks: 10.0.0.0/8,…"},
     {"--node=N", "The node_id of a chunk server that is already in the cluster"},
     {"--node=NODE", "Node to query"},
@@ -152,7 +156,7 @@ constexpr Word kWords[] = {
     {"--to=DIR",
      "Target directory (default for `now`, `extract` and a support bundle: the current one)"},
     {"--to=LIST", "Target metadata servers, leader first: master-4,master-5,master-6"},
-    {"--to=REMOTE", "Restore to this path instead of the original one"},
+    {"--to=REMOTE", "Restore to this path instead of the original one", kIsPath},
     {"--uids=RANGE",
      "Map a range of user and group IDs (1000-1999=501000); all others become 65534"},
     {"--until=WHEN",

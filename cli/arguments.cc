@@ -16,7 +16,7 @@
 namespace lumeofs::cli {
 namespace {
 
-void add_word(CLI::App& parser, std::string spelled, Json& given) {
+Parameter parameter_of(std::string spelled) {
     const bool optional = spelled.starts_with('[');
     if (optional) spelled = spelled.substr(1, spelled.size() - 2);
     const auto word = std::ranges::find(words(), spelled, &Word::spelled);
@@ -25,20 +25,26 @@ void add_word(CLI::App& parser, std::string spelled, Json& given) {
     const std::string name = spelled.substr(0, spelled.find('='));
     std::string key = name.substr(operand ? 0 : 2);
     for (char& c : key) c = c == '-' ? '_' : static_cast<char>(std::tolower(c));
-    if (!operand && name == spelled) {
+    return {&*word, name, key, operand && !optional};
+}
+
+void add_parameter(CLI::App& parser, const Parameter& parameter, Json& given) {
+    const std::string &name = parameter.name, &key = parameter.key;
+    const bool operand = parameter.is_operand();
+    if (parameter.is_flag()) {
         parser.add_flag_callback(
             key == "recursive" ? "-r,-R," + name : name,
             [key, &given] { given.set(key, true); },
-            word->help);
+            parameter.word->help);
         return;
     }
     const auto keep = [key, operand, &given](const std::string& value) {
         given.set(key, value);
         if (operand && given["*"].is_null()) given.set("*", value);
     };
-    const std::string kind = operand ? "" : spelled.substr(name.size() + 1);
-    CLI::Option* option = parser.add_option_function<std::string>(name, keep, word->help);
-    option->type_name(kind)->required(operand && !optional);
+    const std::string kind(operand ? "" : parameter.word->spelled.substr(name.size() + 1));
+    CLI::Option* option = parser.add_option_function<std::string>(name, keep, parameter.word->help);
+    option->type_name(kind)->required(parameter.is_required);
     if (kind != "N" && kind != "PORT") return;
     option->check([most = kind == "N" ? UINT32_MAX : UINT16_MAX](const std::string& value) {
         if (parse_number(value).value_or(UINT64_MAX) <= most) return std::string();
@@ -56,12 +62,10 @@ void add_commands(CLI::App& app, Arguments* out) {
         const std::string name(grouped ? command.name.substr(space + 1) : command.name);
         CLI::App* parser = group->add_subcommand(name, command.help);
         parser->group(help_heading(command.name))->footer(help_examples(command.name));
-        const char* common =
-            command.is_local() ? " --dir=DIR" : " --metads=LIST --dir=DIR --key=FILE --json";
         // Only when it is named: the words of all commands would take a third of a short run.
         parser->preparse_callback([=, &command](size_t) {
-            std::istringstream takes(command.run ? std::string(command.takes) + common : "");
-            for (std::string word; takes >> word;) add_word(*parser, word, out->given);
+            for (const Parameter& one : parameters_of(command))
+                add_parameter(*parser, one, out->given);
         });
         if (command.run == nullptr) parser->require_subcommand(1);
         parser->callback([out, &command] {
@@ -81,6 +85,38 @@ std::string unknown_subcommand(const CLI::App& parser) {
 }
 
 }  // namespace
+
+std::vector<Parameter> parameters_of(const Command& command) {
+    std::vector<Parameter> all;
+    if (command.run == nullptr) return all;
+    const auto add = [&all](const char* list) {
+        std::istringstream takes(list);
+        for (std::string word; takes >> word;) all.push_back(parameter_of(word));
+    };
+    add(command.takes);
+    if (std::ranges::any_of(all, [](const Parameter& one) { return one.word->is_path; }))
+        add("--from-root");
+    add(command.is_local() ? "--dir=DIR" : "--metads=LIST --dir=DIR --key=FILE --json");
+    return all;
+}
+
+std::string command_line(const Command& command, const Json& given) {
+    std::string operands, options;
+    bool needs_separator = false;
+    for (const Parameter& one : parameters_of(command)) {
+        if (given[one.key].is_null()) continue;
+        const std::string value = given[one.key].text();
+        if (one.is_operand()) {
+            operands.append(" ").append(shell_word(value));
+            needs_separator |= value.starts_with('-');
+        } else {
+            options.append(" ").append(one.name);
+            if (!one.is_flag()) options.append(" ").append(shell_word(value));
+        }
+    }
+    return std::string("lumeofs ").append(command.name) +
+           (needs_separator ? options + " --" + operands : operands + options);
+}
 
 Arguments parse_arguments(const std::vector<std::string>& args) {
     Arguments out;

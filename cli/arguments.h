@@ -18,6 +18,20 @@ struct Arguments {
     std::vector<std::string> metads;   // HOST:PORT; none: those of a local cluster
 };
 
+// An operand or option of a command.
+struct Parameter {
+    const Word* word = nullptr;
+    std::string name;  // OPERAND or --option
+    std::string key;   // in Arguments::given
+    bool is_required = false;
+
+    bool is_operand() const { return !name.starts_with("--"); }
+    bool is_flag() const { return !is_operand() && name == word->spelled; }
+};
+
+std::vector<Parameter> parameters_of(const Command& command);
 Arguments parse_arguments(const std::vector<std::string>& args);  // without the program's name
+// The inverse, quoted for a shell.
+std::string command_line(const Command& command, const Json& given);
 
 }  // namespace lumeofs::cli

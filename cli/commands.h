@@ -13,7 +13,7 @@ struct Command {
     std::string_view name;  // "raft members" is one of the group "raft", which stands before it
     const char* help;
     // Rows of words(); [WORD] may be left out. All take --dir; all but `dev` --metads,
-    // --key and --json.
+    // --key and --json; those with a path, --from-root.
     const char* takes = "";
     int (*run)(Call&) = nullptr;  // null: only a group
 
@@ -28,6 +28,7 @@ struct Command {
 struct Word {
     std::string_view spelled;  // OPERAND, --flag, --option=TEXT; =N and =PORT are numbers
     const char* help;
+    bool is_path = false;  // in the file system or in a mount; path_meanings.h decides which
 };
 
 std::span<const Command> commands();

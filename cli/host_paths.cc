@@ -13,74 +13,27 @@
 
 #include "cli/file_tree.h"
 #include "cli/format.h"
-#include "cli/ops/ops.h"
-#include "cli/process.h"
+#include "cli/path_arguments.h"
 #include "cli/transfer.h"
-#include "client/remote/remote_fs.h"
 #include "common/base/cluster_id.h"
-#include "common/config/addresses.h"
-#include "common/env/mount_table.h"
 
 namespace lumeofs::cli {
 namespace {
 
-using HostPath = std::filesystem::path;
-
-Status refuse_path(const std::string& why) {
-    return Status(Errc::inval, why + "; give the path from the root of the file system");
-}
+Status refuse_path(const std::string& why) { return Status(Errc::inval, why); }
 
 Status status_of_answer(const ApiAnswer& answer) {
     if (answer.is_ok()) return ok_status();
     const Errc code = answer.status == 404   ? Errc::noent
                       : answer.status == 403 ? Errc::acces
+                      : answer.status == 400 ? Errc::inval
                                              : Errc::unavailable;
     return Status(code, answer.error_text());
 }
 
-// In a mount, `ls` must show the files that `rm` would delete.
-bool defaults_to_working_directory(const Arguments& typed) {
-    const auto is_omitted = [&typed](const char* key) { return typed.given[key].is_null(); };
-    return (typed.command->run == list_directory || typed.command->run == upload ||
-            typed.command->run == show_largest) &&
-           std::ranges::all_of(std::array{"remote", "metads", "dir", "volume"}, is_omitted);
-}
-
-// Without a path, these list a whole volume.
-bool lists_volume(const Arguments& typed) {
-    const auto is_omitted = [&typed](const char* key) { return typed.given[key].is_null(); };
-    const auto runs = {list_trash, list_quotas, list_snapshots, list_jobs, cancel_job};
-    return std::ranges::count(runs, typed.command->run) != 0 &&
-           std::ranges::all_of(std::array{"remote", "metads", "dir"}, is_omitted);
-}
-
-// The arguments that are paths in the live file system.
-std::vector<std::string> path_arguments(const Arguments& typed) {
-    std::vector<std::string> keys;
-    if (typed.command->name == "backup extract") return keys;
-    if (defaults_to_working_directory(typed)) keys.emplace_back("remote");
-    for (const std::string_view key : {"remote", "clone", "export", "to", "file", "locked"}) {
-        const std::string value = typed.given[key].text();
-        const bool is_inode =
-            (key == "file" || key == "locked") &&
-            parse_number(value.substr(key == "locked" && value.starts_with("inode ") ? 6 : 0));
-        const bool is_local = (key == "file" && !typed.given["remote"].is_null()) ||
-                              (key == "to" && typed.command->name != "trash restore");
-        if (!value.empty() && !is_inode && !is_local) keys.emplace_back(key);
-    }
-    return keys;
-}
-
-// The paths of these commands start at the export of their key; those of the admin API do not.
-bool opens_session(const Arguments& typed) {
-    const auto runs = {
-        upload, download, list_directory, print_file, clone_file, remove_file, change_owner};
-    return std::ranges::count(runs, typed.command->run) != 0 ||
-           (typed.command->name == "verify" && !typed.given["remote"].is_null());
-}
-
-bool names_trash_entries(const Arguments& typed) {
-    return typed.command->name.starts_with("trash") && typed.command->name != "trash time";
+// With a manager's key, so do the paths of the admin API.
+bool starts_at_export(const Arguments& typed, const Call& call) {
+    return opens_session(typed) || (call.key() && call.key()->role == Role::client);
 }
 
 // Empty if the mount is of an older release.
@@ -112,23 +65,12 @@ Result<std::string> volume_of_mount(const HostMount& mount, const Arguments& typ
     Call call(typed.given, typed.metads);
     LFS_TRY(call.read_key());
     const ApiAnswer volumes = call.ask("GET /volumes");
-    if (volumes.status == 403 && opens_session(typed)) return presumed;
+    if (volumes.status == 403 && starts_at_export(typed, call)) return presumed;
     LFS_TRY(status_of_answer(volumes));
     for (const Json& volume : volumes.json["items"].items()) {
         if (volume["group"].text() == group) return volume["name"].text();
     }
     return refuse_path("the volume of " + mount.point + " no longer exists");
-}
-
-Result<Arguments> directed_to(const HostMount& mount, const Arguments& typed) {
-    LFS_ASSIGN(Arguments out, with_cluster_of(mount, typed));
-    LFS_ASSIGN(const std::string volume, volume_of_mount(mount, out));
-    if (const std::string named = out.given["volume"].text(); !named.empty() && named != volume)
-        return refuse_path(format("{} is in the volume {}, not {}", mount.point, volume, named));
-    // A token without a volume would be valid for all of them.
-    if (!out.given["export"].is_null()) out.given.set("volume", kDefaultVolume);
-    if (!volume.empty() && volume != kDefaultVolume) out.given.set("volume", volume);
-    return out;
 }
 
 Status refuse_root(const HostMount& mount) {
@@ -164,7 +106,7 @@ Result<std::string> root_of_mount(const HostMount& mount, const Arguments& typed
     if (!mount_attribute(mount, kSnapshotMountAttribute).empty()) return refuse_root(mount);
     Call call(typed.given, typed.metads);
     LFS_TRY(call.read_key());
-    if (opens_session(typed)) return root_in_session(mount, InodeId{root.st_ino}, call);
+    if (starts_at_export(typed, call)) return root_in_session(mount, InodeId{root.st_ino}, call);
     if (mount_attribute(mount, kVolumeAttribute).empty())
         LFS_TRY(root_in_session(mount, InodeId{root.st_ino}, call));
     const ApiAnswer found = call.ask(ApiRequest{"GET", "/file", {{"inode", root.st_ino}}});
@@ -173,76 +115,45 @@ Result<std::string> root_of_mount(const HostMount& mount, const Arguments& typed
     return found.json["file_name"].text();
 }
 
-// Whether an absolute path under the mount point is also one of the file system. This depends on
-// the mount point and not on the file, so that a repeated `rm` cannot reach a second file.
-Result<bool> is_file_system_path(const HostMount& mount, Arguments typed, const std::string& key) {
-    const std::string path = typed.given[key].text();
-    if (Call(typed.given, typed.metads).is_cluster_guessed()) {
-        LFS_ASSIGN(typed, with_cluster_of(mount, typed));
-    }
-    const bool creates_it =
-        path == mount.point && (key == "clone" || key == "to" || typed.command->run == upload);
-    const std::string probe = creates_it ? HostPath(path).parent_path().string() : mount.point;
-    Call call(typed.given, typed.metads);
-    LFS_TRY(call.read_key());
-    if (opens_session(typed)) {
-        client::RemoteFs fs(call.key());
-        LFS_TRY(open_session(call, fs));
-        return fs.find(probe).code() != Errc::noent;
-    }
-    const ApiAnswer found = call.ask(ApiRequest{"GET", "/file", {{"path", probe}}});
-    if (found.status != 404 || !names_trash_entries(typed)) return found.status != 404;
-    const ApiAnswer trash =
-        call.ask(ApiRequest{"GET", "/trash", {{"path", probe}, {"limit", 1'000}}});
-    return trash.is_ok() ? !trash.json["items"].items().empty() : trash.status != 404;
+Result<std::string> path_in_volume(const HostMount& mount,
+                                   const std::string& path,
+                                   const Arguments& typed) {
+    LFS_ASSIGN(const std::string root, root_of_mount(mount, typed));
+    std::string inside =
+        (HostPath("/") / root / HostPath(path).lexically_relative(mount.point)).lexically_normal();
+    if (inside.size() > 1 && inside.ends_with('/')) inside.pop_back();
+    return inside;
 }
 
-// The argument as an absolute path on this host; empty if it is a path of the file system.
-Result<std::string> as_host_path(const std::vector<HostMount>& table,
-                                 const Arguments& typed,
-                                 const std::string& key) {
-    HostPath path = typed.given[key].text();
-    std::error_code error;
-    if (path.is_absolute()) {
-        const HostMount* mount = lumeofs_mount_at(table, path);
-        if (mount == nullptr) return std::string();
-        LFS_ASSIGN(const bool is_inside, is_file_system_path(*mount, typed, key));
-        if (is_inside) return std::string();
-    } else {
-        const HostPath directory = std::filesystem::current_path(error);
-        if (!error && lumeofs_mount_at(table, directory) == nullptr) return std::string();
-        if (error || !std::filesystem::equivalent(".", directory, error))
-            return refuse_path("the working directory was moved or deleted, or is inaccessible");
-        path = directory / path;
-    }
-    if (!path.has_filename()) path = path.parent_path();
-    const bool means_link = (typed.command->run == remove_file ||
-                             typed.command->run == change_owner || names_trash_entries(typed)) &&
-                            path.filename() != "." && path.filename() != "..";
-    if (!means_link && typed.command->run == remove_file && typed.given["recursive"].flag())
-        return refuse_path(". and .. cannot be removed");
-    const HostPath real =
-        std::filesystem::weakly_canonical(means_link ? path.parent_path() : path, error);
-    if (error) return refuse_path(path.string() + ": " + error.message());
-    return (means_link ? real / path.filename() : real).string();
+Status refuse_silent(const HostMount& mount) {
+    return refuse_path(mount.point + " does not report its cluster and volume");
+}
+
+Result<bool> is_mount_of_cluster(const HostMount& mount, Call& call) {
+    LFS_ASSIGN(const Source source, parse_source(mount.source));
+    if (names_a_metad_of(source, call)) return true;
+    const std::string id = mount_attribute(mount, kClusterAttribute);
+    if (id.empty()) return refuse_silent(mount);
+    LFS_TRY(call.read_key());
+    if (call.key() && cluster_id_text(*call.key()) == id) return true;
+    const ApiAnswer status = call.admin().ask_leader({"GET", "/cluster/status"});
+    LFS_TRY(status_of_answer(status));
+    return status.json["cluster"]["id"].text() == id;
 }
 
 }  // namespace
 
+bool names_a_metad_of(const Source& source, const Call& call) {
+    return std::ranges::find_first_of(source.metads, call.metads()) != source.metads.end();
+}
+
 Result<Arguments> with_cluster_of(const HostMount& mount, Arguments typed) {
     LFS_ASSIGN(const Source source, parse_source(mount.source));
     Call usual(typed.given, typed.metads);
-    const auto is_known = [&usual](const std::string& address) {
-        return std::ranges::count(usual.metads(), address) != 0;
-    };
-    const bool is_same = std::ranges::any_of(source.metads, is_known);
-    if (!typed.given["metads"].is_null() || !typed.given["dir"].is_null()) {
-        if (is_same) return typed;
-        LFS_TRY(usual.read_key());
-        const ApiAnswer status = usual.admin().ask_leader({"GET", "/cluster/status"});
-        LFS_TRY(status_of_answer(status));
-        if (status.json["cluster"]["id"].text() == mount_attribute(mount, kClusterAttribute))
-            return typed;
+    const bool is_same = names_a_metad_of(source, usual);
+    if (names_cluster(typed)) {
+        LFS_ASSIGN(const bool is_named, is_mount_of_cluster(mount, usual));
+        if (is_named) return typed;
         return refuse_path(mount.point + " is not a mount of the cluster that you named");
     }
     if (!is_same) typed.metads = source.metads;
@@ -255,23 +166,23 @@ Result<Arguments> with_cluster_of(const HostMount& mount, Arguments typed) {
     return typed;
 }
 
-Result<Arguments> resolve_host_paths(const Arguments& typed) {
-    const std::vector<std::string> keys = path_arguments(typed);
-    if (keys.empty() && !lists_volume(typed)) return typed;
-    const std::vector<HostMount> table = read_mount_table();
-    if (keys.empty()) {
-        std::error_code error;
-        const HostPath directory = std::filesystem::current_path(error);
-        const HostMount* here = error ? nullptr : lumeofs_mount_at(table, directory);
-        if (here == nullptr) return typed;
-        return typed.given["volume"].is_null() ? directed_to(*here, typed)
-                                               : with_cluster_of(*here, typed);
-    }
+Result<Arguments> directed_to(const HostMount& mount, const Arguments& typed) {
+    LFS_ASSIGN(Arguments out, with_cluster_of(mount, typed));
+    LFS_ASSIGN(const std::string volume, volume_of_mount(mount, out));
+    if (const std::string named = out.given["volume"].text(); !named.empty() && named != volume)
+        return refuse_path(format("{} is in the volume {}, not {}", mount.point, volume, named));
+    // A token without a volume would be valid for all of them.
+    if (!out.given["export"].is_null()) out.given.set("volume", kDefaultVolume);
+    if (!volume.empty() && volume != kDefaultVolume) out.given.set("volume", volume);
+    return out;
+}
+
+Result<Arguments> translate_host_paths(const std::vector<HostMount>& table,
+                                       const Arguments& typed,
+                                       const std::map<std::string, std::string>& paths) {
     Arguments out = typed;
     const HostMount* chosen = nullptr;
-    for (const std::string& key : keys) {
-        LFS_ASSIGN(const std::string path, as_host_path(table, typed, key));
-        if (path.empty()) continue;
+    for (const auto& [key, path] : paths) {
         const HostMount* mount = lumeofs_mount_at(table, path);
         if (mount == nullptr) return refuse_path(path + " is not in a LumeoFS mount");
         if (path == mount->point && typed.command->run == remove_file &&
@@ -283,14 +194,63 @@ Result<Arguments> resolve_host_paths(const Arguments& typed) {
         }
         if (chosen->device != mount->device)
             return refuse_path("the paths are in different mounts");
-        LFS_ASSIGN(const std::string root, root_of_mount(*mount, out));
-        std::string inside =
-            (HostPath("/") / root / HostPath(path).lexically_relative(mount->point))
-                .lexically_normal();
-        if (inside.size() > 1 && inside.ends_with('/')) inside.pop_back();
+        LFS_ASSIGN(const std::string inside, path_in_volume(*mount, path, out));
         out.given.set(key, inside).set("typed_" + key, typed.given[key]);
     }
     return out;
+}
+
+Status VolumeProbe::open() {
+    LFS_TRY(call_.read_key());
+    if (!starts_at_export(typed_, call_)) return ok_status();
+    return open_session(call_, session_.emplace(call_.key()));
+}
+
+Result<uint64_t> VolumeProbe::inode_at(const std::string& path) {
+    if (session_) {
+        LFS_ASSIGN(const client::Attr attr, session_->find(path));
+        return attr.ino.value;
+    }
+    const ApiAnswer found = call_.ask(ApiRequest{"GET", "/file", {{"path", path}}});
+    LFS_TRY(status_of_answer(found));
+    return found.json["inode"].number();
+}
+
+Result<bool> VolumeProbe::may_have(const std::string& path) {
+    const Result<uint64_t> inode = inode_at(path);
+    if (inode.code() == Errc::unavailable) return inode.status();
+    if (inode.code() != Errc::noent) return true;
+    if (!names_trash_entries(typed_)) return false;
+    const ApiAnswer trash =
+        call_.ask(ApiRequest{"GET", "/trash", {{"path", path}, {"limit", 1'000}}});
+    return trash.is_ok() ? !trash.json["items"].items().empty() : trash.status != 404;
+}
+
+Result<bool> VolumeProbe::is_volume_of(const HostMount& mount) {
+    const std::string group = mount_attribute(mount, kVolumeAttribute);
+    if (group.empty()) return refuse_silent(mount);
+    if (session_) return group == std::to_string(session_->volume_group());
+    LFS_ASSIGN(const std::string volume, volume_of_mount(mount, typed_));
+    return volume == volume_name(typed_.given["volume"].text());
+}
+
+Result<Overlap> VolumeProbe::compare(const std::string& path,
+                                     const HostMount& mount,
+                                     const std::string& host_path) {
+    LFS_ASSIGN(const bool is_cluster, is_mount_of_cluster(mount, call_));
+    if (!is_cluster) return Overlap::other_cluster;
+    LFS_ASSIGN(const bool is_volume, is_volume_of(mount));
+    if (!is_volume) return Overlap::other_volume;
+    LFS_ASSIGN(const std::string inside, path_in_volume(mount, host_path, typed_));
+    // The names that both end with need not exist.
+    HostPath one = without_final_slash(path), other = inside;
+    while (one.has_filename() && one.filename() == other.filename()) {
+        one = one.parent_path();
+        other = other.parent_path();
+    }
+    if (one == other) return Overlap::same_file;
+    const Result<uint64_t> first = inode_at(one), second = inode_at(other);
+    return first && second && *first == *second ? Overlap::same_file : Overlap::other_file;
 }
 
 }  // namespace lumeofs::cli

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "cli/arguments.h"
-#include "cli/host_paths.h"
 #include "cli/own_files.h"
+#include "cli/path_meanings.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
 #include "common/config/json_config.h"
@@ -24,14 +24,15 @@ int main(int argc, char** argv) {
     log.program = "lumeofs";
     init_log(log);
     if (const std::optional<int> status = cli::run_for_own_files(typed)) return *status;
-    const Result<cli::Arguments> resolved = cli::resolve_host_paths(typed);
+    std::vector<cli::PathMeaning> meanings;
+    const Result<cli::Arguments> resolved = cli::resolve_paths(typed, &meanings);
     const cli::Arguments& arguments = resolved ? *resolved : typed;
     cli::Call call(arguments.given, arguments.metads);
     const bool needs_key = typed.command->asks() && typed.given["mounted"].is_null();
     const Status ready = resolved && needs_key ? call.read_key() : resolved.status();
     if (ready.code() == Errc::unavailable)
         return call.complain(api_error(503, "no_leader", ready.text()));
-    if (!resolved && ready.code() != Errc::config) return call.complain(api_error(ready));
+    if (!resolved && ready.code() != Errc::config) return cli::refuse_paths(call, ready, meanings);
     if (!ready.is_ok()) {
         std::fprintf(stderr, "lumeofs: %s\n", escape_controls(ready.text()).c_str());
         return kExitConfig;

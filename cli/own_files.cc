@@ -82,18 +82,19 @@ bool lacks_key(const Arguments& typed) {
 std::optional<int> run_for_own_files(const Arguments& typed) {
     const auto runs = {list_trash, restore_trash, list_quotas};
     if (std::ranges::count(runs, typed.command->run) == 0) return std::nullopt;
-    const bool names_cluster =
-        std::ranges::any_of(std::array{"metads", "dir", "key", "volume"},
+    const bool bypasses_mount =
+        std::ranges::any_of(std::array{"metads", "dir", "key", "volume", "from_root"},
                             [&typed](const char* key) { return !typed.given[key].is_null(); });
-    if (!typed.given["mine"].flag() && (names_cluster || !lacks_key(typed))) return std::nullopt;
+    if (!typed.given["mine"].flag() && (bypasses_mount || !lacks_key(typed))) return std::nullopt;
     Json given = typed.given;
     const auto channel = open_own_channel(*typed.command, &given);
     Call call(given, typed.metads);
-    if (names_cluster) {
+    if (bypasses_mount) {
         return call.complain(
             api_error(400,
                       "bad_request",
-                      "--mine works through a mount, without --metads, --dir, --key or --volume"));
+                      "--mine works through a mount, without --metads, --dir, --key, --volume or "
+                      "--from-root"));
     }
     if (!channel) return call.complain(api_error(channel.status()));
     call.through_mount = [&channel](const ApiRequest& request) { return (*channel)->ask(request); };

@@ -10,6 +10,7 @@
 #include <memory>
 #include <set>
 
+#include "cli/change_summary.h"
 #include "cli/format.h"
 #include "cli/job_progress.h"
 #include "cli/owners.h"
@@ -111,6 +112,8 @@ public:
     // The copy is of this one file.
     void show_checksum_of(const std::string& path) { summed_ = path; }
     void problem(const std::string& text) { problems_.push_back(text); }
+
+    uint64_t file_count() const { return files_; }
 
     // Prints the outcome; the exit status.
     int finish(bool as_json) {
@@ -326,7 +329,12 @@ std::string removal_obstacle(Call& call, RemoteFs& fs, const std::string& path, 
                                          : "";
 }
 
-Result<int> run_job(Call& call, RemoteFs& fs, const std::string& path, const Result<uint64_t>& id) {
+// `verb` says what the job does to an entry.
+Result<int> run_job(Call& call,
+                    RemoteFs& fs,
+                    std::string_view verb,
+                    const std::string& path,
+                    const Result<uint64_t>& id) {
     if (id.code() == Errc::nosys) {
         return call.complain(
             api_error(409,
@@ -338,9 +346,13 @@ Result<int> run_job(Call& call, RemoteFs& fs, const std::string& path, const Res
     LFS_ASSIGN(const Json job, await_job(fs, *id));
     print_skipped(job);
     const std::string state = job["state"].text();
-    if (state != "done" && state != "incomplete") return job_failure(job);
-    return call.tell(
-        {200, job}, [](const Json&) { return std::string(); }, state == "done");
+    const ApiAnswer answer = state == "done" || state == "incomplete"
+                                 ? ApiAnswer{200, job}
+                                 : api_error(500, "failed", words_of(job_failure(job)));
+    const int status = call.tell(
+        answer, [](const Json&) { return std::string(); }, state == "done");
+    summarize_change(call, verb, count_text(job["done"].number(), "item"), path);
+    return status;
 }
 
 // By a leader job if possible.
@@ -381,14 +393,18 @@ int upload(Call& call) {
         const bool into = there && is_directory(*there);
         const std::string target = into ? below(remote, last_part(local)) : remote;
         const auto host = local_tree();
-        if (const Result<TreeEntry> source = host->find(local, true)) {
+        const Result<TreeEntry> source = host->find(local, true);
+        if (source) {
             if (is_file(source->attr)) report.show_checksum_of(target);
             copy_tree(*host, *source, *cluster_tree(fs), target, report);
         } else {
             report.failed(local, source.status());
         }
         if (const Status synced = fs.sync(); !synced.is_ok()) report.failed(target, synced);
-        return report.finish(call.as_json());
+        const int status = report.finish(call.as_json());
+        if (source && is_directory(source->attr))
+            summarize_change(call, "stored", count_text(report.file_count(), "file"), target);
+        return status;
     });
 }
 
@@ -478,11 +494,13 @@ int clone_file(Call& call) {
                              {"bytes", done.bytes},
                              {"chunks_shared", (done.shared + kChunkSize - 1) / kChunkSize},
                              {"bytes_copied", done.bytes - done.shared}};
-        return call.tell({200, answer}, [](const Json& told) {
+        const int status = call.tell({200, answer}, [](const Json& told) {
             return format("{} shared, {} copied\n",
                           count_text(told["chunks_shared"].number(), "chunk"),
                           count_text(told["bytes_copied"].number(), "byte"));
         });
+        if (is_tree) summarize_change(call, "created", "a clone of " + remote, target);
+        return status;
     });
 }
 
@@ -493,14 +511,16 @@ int change_owner(Call& call) {
     attrs.uid = owner->uid;
     attrs.gid = owner->gid;
     return with_remote(call, [&](RemoteFs& fs, const std::string& remote) -> Result<int> {
-        if (remote.empty()) return Status(Errc::noent, "the path is empty");
         LFS_ASSIGN(const client::Attr top, fs.find_link(remote));
         if (call["recursive"].flag() && is_directory(top))
-            return run_job(
-                call, fs, remote, start_job([&] { return fs.start_chown(remote, attrs); }));
+            return run_job(call, fs, "changed the owner of", remote, start_job([&] {
+                               return fs.start_chown(remote, attrs);
+                           }));
         attrs.kill_suid = true;
         LFS_TRY(fs.set_attributes(top.ino, attrs).status().with_context(remote));
         LFS_TRY(fs.sync());
+        if (call["recursive"].flag())
+            summarize_change(call, "changed the owner of", "1 item", remote);
         return call.tell({200, Json{{"path", remote}}}, [](const Json&) { return std::string(); });
     });
 }
@@ -510,14 +530,16 @@ int remove_file(Call& call) {
         if (call["recursive"].flag()) {
             const Result<client::Attr> top = fs.find_link(remote);
             if (top && is_directory(*top))
-                return run_job(
-                    call, fs, remote, start_job([&] { return fs.start_removal(remote); }));
+                return run_job(call, fs, "removed", remote, start_job([&] {
+                                   return fs.start_removal(remote);
+                               }));
         }
         const Status removed = fs.remove(remote);
         if (const std::string why = removal_obstacle(call, fs, remote, removed.code());
             !why.empty())
             return Status(removed.code(), remote + ": " + why);
         LFS_TRY(removed.with_context(remote));
+        if (call["recursive"].flag()) summarize_change(call, "removed", "1 item", remote);
         return call.tell({200, Json{{"path", remote}}}, [](const Json&) { return std::string(); });
     });
 }

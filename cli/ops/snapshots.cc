@@ -2,9 +2,12 @@
 // Snapshot schedules and rollback.
 #include <unistd.h>
 
+#include <algorithm>
+
+#include "cli/arguments.h"
+#include "cli/change_summary.h"
 #include "cli/ops/ops.h"
 #include "cli/process.h"
-#include "common/base/text.h"
 
 namespace lumeofs::cli {
 namespace {
@@ -22,7 +25,7 @@ int refuse_snapshot_usage(const Call& call, const char* text) {
     return call.complain(api_error(Status(Errc::inval, text)));
 }
 
-std::string rollback_text(const Json& rollback, const std::string& volume) {
+std::string rollback_text(const Json& rollback, const Call& call) {
     const std::string state = rollback["state"].text(), path = rollback["path"].text();
     if (state == "none") return "there has been no rollback\n";
     std::string text =
@@ -38,10 +41,10 @@ std::string rollback_text(const Json& rollback, const std::string& volume) {
     for (const Json& one : rollback["skipped_paths"].items())
         text += "      " + printable(one.text()) + "\n";
     if (rollback["saved_as"].is_null()) return text;
-    return text + format("   to undo: lumeofs snapshot rollback {} {}{}\n",
-                         printable(shell_word(path)),
-                         printable(shell_word(rollback["saved_as"].text())),
-                         volume.empty() ? "" : " --volume " + printable(shell_word(volume)));
+    Json undo = {{"remote", path}, {"snapshot", rollback["saved_as"]}};
+    for (const char* key : {"volume", "from_root"}) undo.set(key, call[key]);
+    const auto command = std::ranges::find(commands(), &roll_back_snapshot, &Command::run);
+    return text + "   to undo: " + command_line(*command, undo) + "\n";
 }
 
 // The rollback continues on the leader if this program ends.
@@ -100,9 +103,7 @@ int schedule_snapshots(Call& call) {
 }
 
 int roll_back_snapshot(Call& call) {
-    const Show show = [&call](const Json& one) {
-        return rollback_text(one, call["volume"].text());
-    };
+    const Show show = [&call](const Json& one) { return rollback_text(one, call); };
     if (call["remote"].is_null()) {
         return call.tell(
             call["cancel"].flag() ? "DELETE /snapshots/rollback" : "GET /snapshots/rollback", show);
@@ -111,6 +112,13 @@ int roll_back_snapshot(Call& call) {
     ApiRequest request = snapshot_request(call, "POST /snapshots/rollback");
     request.arguments.set("name", call["snapshot"].text());
     const ApiAnswer answer = await_rollback(call, call.ask(request));
+    // The command that undoes it stays the last line on a terminal.
+    if (answer.is_ok()) {
+        summarize_change(call,
+                         "rolled back",
+                         count_text(answer.json["changes"].number(), "change"),
+                         call["remote"].text());
+    }
     return call.tell(answer, show, answer.json["state"].text() == "done");
 }
 

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <sstream>
 
+#include "cli/change_summary.h"
 #include "cli/ops/ops.h"
+#include "common/base/volume_words.h"
 
 namespace lumeofs::cli {
 namespace {
@@ -117,6 +119,15 @@ ApiAnswer work_through(Call& call, ApiRequest request) {
     }
 }
 
+void summarize_trash(const Call& call, std::string_view verb, const ApiAnswer& answer) {
+    if (!answer.is_ok()) return;
+    summarize_change(call,
+                     verb,
+                     (answer.is_repeat ? "at least " : "") +
+                         count_text(answer.json["done"].number(), "deleted item"),
+                     call[call["to"].is_null() ? "remote" : "to"].text());
+}
+
 }  // namespace
 
 int show_sums(Call& call) {
@@ -182,6 +193,11 @@ int restore_trash(Call& call) {
     if (answer.status == 400 &&
         answer.error_text().find("no argument 'prepare'") != std::string::npos)
         answer = work_through(call, about_path(call, kRoute));  // an older leader
+    Json error = answer.json["error"];
+    if (!error["next"].is_null() && !call["volume"].is_null()) {
+        error.set("next", command_for_volume(error["next"].text(), call["volume"].text()));
+        answer.json.set("error", error);
+    }
     const auto text = [&answer](const Json& all) {
         std::string line = format("restored: {}{}\n",
                                   answer.is_repeat ? "at least " : "",
@@ -196,14 +212,19 @@ int restore_trash(Call& call) {
                              all["why"].is_null() ? "their names are in use"
                                                   : printable(all["why"].text()));
     };
-    return call.tell(
-        answer, text, answer.json["done"].number() != 0 && answer.json["why"].is_null());
+    const int status =
+        call.tell(answer, text, answer.json["done"].number() != 0 && answer.json["why"].is_null());
+    if (!call.through_mount) summarize_trash(call, "restored", answer);
+    return status;
 }
 
 int purge_trash(Call& call) {
-    return call.tell(work_through(call, about_path(call, "DELETE /trash")), [](const Json& all) {
+    const ApiAnswer answer = work_through(call, about_path(call, "DELETE /trash"));
+    const int status = call.tell(answer, [](const Json& all) {
         return "purged: " + count_text(all["done"].number(), "name") + "\n";
     });
+    summarize_trash(call, "purged", answer);
+    return status;
 }
 
 }  // namespace lumeofs::cli

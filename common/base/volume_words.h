@@ -17,6 +17,8 @@ inline std::string command_for_volume(const std::string& command, const std::str
                               "raft adopt",
                               "recovery status",
                               "snapshot",
+                              "quota",
+                              "trash",
                               "synceronly",
                               "backup newer",
                               "token create",

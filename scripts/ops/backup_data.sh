@@ -31,12 +31,12 @@ place=$(mktemp -d)
 end() {
     umount "$place" 2>/dev/null || true
     rmdir "$place" || true
-    lumeofs snapshot delete "$tree" "$name" --volume="$volume" >/dev/null || true
+    lumeofs snapshot delete "$tree" "$name" --volume="$volume" --from-root >/dev/null || true
     rm -rf "$dir/$name.part"
 }
 trap end EXIT
 trap 'exit 1' HUP INT TERM
-lumeofs snapshot create "$tree" "$name" --volume="$volume" >/dev/null
+lumeofs snapshot create "$tree" "$name" --volume="$volume" --from-root >/dev/null
 lumeofs-fuse "$metads:@$volume$tree" "$place" -o "ro,soft${key:+,key_file=$key}"
 set --
 [ ! -d "$dir/latest" ] || set -- --link-dest="$dir/latest/"
