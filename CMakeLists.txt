@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # LumeoFS: one static library per room (a wrong include cannot link), programs on top.
 #   -DLUMEO_DEVELOPMENT=ON             warnings are errors (scripts/dev build, CI)
+#   -DLUMEO_QUICK=ON                   code off the data path is barely optimised (never for packages)
 #   -DLUMEO_SANITIZE=address|thread    ASan+UBSan or TSan
 #   -DLUMEO_FUZZ=ON                    with clang: the programs of tests/fuzz (scripts/dev fuzz)
 #   -DLUMEO_PROFILE=generate|use       the simulation for long campaigns (scripts/dev seeds)
@@ -27,9 +28,11 @@ set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
 find_program(CCACHE ccache)
 if(CCACHE AND NOT LUMEO_PROFILE)
     # Without these words it leaves what uses precompiled headers alone.
-    set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env
+    set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR}
         CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime ${CCACHE})
 endif()
+# No object contains the path of its clone, so all clones share the cache.
+add_compile_options(-ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
 find_program(MOLD mold)
 if(MOLD)
     add_link_options(-fuse-ld=mold)
@@ -46,6 +49,7 @@ endif()
 if(LUMEO_DEVELOPMENT OR LUMEO_SANITIZE OR LUMEO_PLANTED_BUGS)
     add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1000000>)
 endif()
+option(LUMEO_QUICK "Optimise only the code on the data path" OFF)
 option(LUMEO_LINE_NUMBERS "Off: the same machine code without debug information, built sooner" ON)
 if(NOT LUMEO_LINE_NUMBERS)
     add_compile_options(-g0)
@@ -108,7 +112,12 @@ include_directories(${CMAKE_SOURCE_DIR})
 # time of a compilation, so the rooms that need both share them precompiled (common/CMakeLists.txt).
 function(lumeo_speaks_messages)
     foreach(target ${ARGN})
-        target_precompile_headers(${target} REUSE_FROM lumeo_precompiled)
+        get_target_property(seldom ${target} LUMEO_SELDOM_RUNS)
+        if(seldom AND TARGET lumeo_precompiled_seldom)
+            target_precompile_headers(${target} REUSE_FROM lumeo_precompiled_seldom)
+        else()
+            target_precompile_headers(${target} REUSE_FROM lumeo_precompiled)
+        endif()
     endforeach()
 endfunction()
 
@@ -123,10 +132,11 @@ function(lumeo_doctest target)
     endif()
 endfunction()
 
-# lumeo_seldom_runs(TARGET…): test code is barely optimised and has no line numbers, which saves a
-# third of its compile time. Installed code always has the optimisation level of the build type.
+# lumeo_seldom_runs(TARGET…): the code is barely optimised and has no line numbers, which saves a
+# third of its compile time. Call it before lumeo_speaks_messages.
 function(lumeo_seldom_runs)
     foreach(target ${ARGN})
+        set_target_properties(${target} PROPERTIES LUMEO_SELDOM_RUNS ON INTERFACE_LINK_LIBRARIES_DIRECT "")
         target_compile_options(${target} PRIVATE $<$<NOT:$<CONFIG:Debug>>:-Og>)
         if(NOT LUMEO_SANITIZE)
             target_compile_options(${target} PRIVATE $<$<NOT:$<CONFIG:Debug>>:-g0>)
@@ -134,9 +144,18 @@ function(lumeo_seldom_runs)
     endforeach()
 endfunction()
 
+# lumeo_off_data_path(TARGET…): no read, write or name operation runs their code. Only LUMEO_QUICK
+# treats them as above; otherwise installed code has the optimisation level of the build type.
+# Do not name a daemon's main file: it is linked first, so all rooms would use its templates.
+function(lumeo_off_data_path)
+    if(LUMEO_QUICK)
+        lumeo_seldom_runs(${ARGN})
+    endif()
+endfunction()
+
 # lumeo_room(NAME DIR [UNITS n] [LAYERS folder...] [LINKS lib...]): the static library lumeo_NAME from the *.cc
 # files (not main.cc) of DIR, DIR/ops and the named subfolders, with the rooms and libraries that it may use.
-# A large one is compiled as n units, so that an edit recompiles for about half a minute at most.
+# A large one is compiled as n units, so that an edit recompiles less; each unit repeats many templates.
 function(lumeo_room name dir)
     cmake_parse_arguments(ROOM "" "UNITS" "LAYERS;LINKS" ${ARGN})
     set(patterns ${CMAKE_SOURCE_DIR}/${dir}/*.cc)
@@ -158,6 +177,9 @@ function(lumeo_room name dir)
         set_target_properties(lumeo_${name} PROPERTIES UNITY_BUILD_BATCH_SIZE ${batch})
     endif()
     target_link_libraries(lumeo_${name} PUBLIC ${ROOM_LINKS})
+    # The linker keeps the first copy of a template, so optimised rooms come before the others.
+    set_target_properties(lumeo_${name} PROPERTIES INTERFACE_LINK_LIBRARIES_DIRECT
+        $<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:lumeo_${name}>)
 endfunction()
 
 enable_testing()
@@ -204,11 +226,14 @@ foreach(alias program IN ZIP_LISTS aliases meant)
     file(CREATE_LINK ../../../bin/${program} ${CMAKE_BINARY_DIR}/aliases/${alias} SYMBOLIC)
 endforeach()
 install(DIRECTORY ${CMAKE_BINARY_DIR}/aliases/ DESTINATION lib/lumeofs/bin)
-# What runs a cluster, without tests and benchmarks.
-add_custom_target(programs DEPENDS ${programs} lumeofs-http mount.fuse.lumeofs umount.fuse.lumeofs)
+# What `lumeofs dev up` needs, and all that is installed.
+add_custom_target(local_cluster DEPENDS lumeofs lumeofs-metad lumeofs-chunkd lumeofs-fuse lumeofs-http
+    mount.fuse.lumeofs umount.fuse.lumeofs)
+add_custom_target(programs DEPENDS ${programs})
+add_dependencies(programs local_cluster)
 if(TARGET liblumeofs)
     add_dependencies(programs liblumeofs)  # `cmake --install` wants it
-    # Enough for the suites on real clusters, which start while the other tests are being built.
+    # Enough for the suites on real clusters.
     add_custom_target(system_tests)
     add_dependencies(system_tests programs lumeofs-embedded previous_release lfsx posix_conformance
         sdk_api_test)

@@ -11,5 +11,6 @@ add_executable(lumeofs-chunkd)
 target_link_libraries(lumeofs-chunkd PRIVATE lumeo_chunkd_main)
 add_executable(lumeofs-chunkd-verify verify/main.cc)
 target_link_libraries(lumeofs-chunkd-verify PRIVATE lumeo_chunkd)
+lumeo_off_data_path(lumeo_chunkd_admin lumeofs-chunkd-verify)
 lumeo_speaks_messages(lumeo_replication lumeo_chunkd_service lumeo_chunkd lumeo_chunkd_admin lumeo_chunkd_main
     lumeofs-chunkd-verify)

@@ -9,7 +9,11 @@ lumeo_room(env common/env LINKS lumeo_base ${MOUNT_LIBRARY} Threads::Threads)
 lumeo_room(wire common/wire LINKS lumeo_env lumeo_schema)
 
 file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/precompiled.cc CONTENT "// A target needs a source.\n")
-foreach(target lumeo_precompiled lumeo_precompiled_for_doctest)
+set(precompiled lumeo_precompiled lumeo_precompiled_for_doctest)
+if(LUMEO_QUICK)
+    list(APPEND precompiled lumeo_precompiled_seldom)
+endif()
+foreach(target ${precompiled})
     add_library(${target} OBJECT ${CMAKE_BINARY_DIR}/precompiled.cc)
     target_link_libraries(${target} PRIVATE lumeo_wire)
     target_precompile_headers(${target} PRIVATE <algorithm> <deque> <functional> <map> <memory>
@@ -17,6 +21,7 @@ foreach(target lumeo_precompiled lumeo_precompiled_for_doctest)
 endforeach()
 target_compile_options(lumeo_precompiled_for_doctest PRIVATE -fexceptions)
 lumeo_seldom_runs(lumeo_precompiled_for_doctest)  # g++ 14 rejects a header of another -O level
+lumeo_off_data_path(lumeo_precompiled_seldom)
 
 lumeo_room(auth common/auth LINKS lumeo_wire OpenSSL::SSL)
 lumeo_room(rpc common/rpc LINKS lumeo_auth ${NNG_LIBRARY})
@@ -27,4 +32,5 @@ set_source_files_properties(config/command_line.cc PROPERTIES COMPILE_OPTIONS -f
 lumeo_room(admin common/admin LINKS lumeo_rpc)
 lumeo_room(backup common/backup LINKS lumeo_env ${ZSTD_LIBRARY})
 lumeo_room(prometheus common/prometheus LINKS lumeo_admin ${PROMETHEUS_LIBRARY})
+lumeo_off_data_path(lumeo_config lumeo_admin lumeo_backup lumeo_prometheus)
 lumeo_speaks_messages(lumeo_auth lumeo_admin)
