@@ -37,8 +37,8 @@ Result<Reply> create_multipart_upload(Call& call) {
     headers.insert(headers.end(), plan.begin(), plan.end());
     LFS_ASSIGN(const std::string id, call.store.start_upload(request.bucket, request.key, headers));
     XmlWriter xml("InitiateMultipartUploadResult");
-    Reply reply =
-        xml_reply(xml.text("Bucket", request.bucket).text("Key", request.key).text("UploadId", id));
+    xml.text("Bucket", request.bucket).optional_text("Key", request.key);
+    Reply reply = xml_reply(xml.text("UploadId", id));
     reply.headers.insert(plan.begin(), plan.end());
     return reply;
 }
@@ -84,7 +84,7 @@ Result<Reply> list_parts(Call& call) {
     const store::UploadName upload = upload_of(call);
     LFS_ASSIGN(const store::PartList page, call.store.list_parts(upload, after, limit));
     XmlWriter xml("ListPartsResult");
-    xml.text("Bucket", upload.bucket).text("Key", upload.key).text("UploadId", upload.id);
+    xml.text("Bucket", upload.bucket).optional_text("Key", upload.key).text("UploadId", upload.id);
     add_user(xml, "Initiator", page.upload.uid);
     add_user(xml, "Owner", page.upload.uid);
     xml.text("StorageClass", "STANDARD").number("PartNumberMarker", after);
@@ -117,7 +117,7 @@ Result<Reply> complete_multipart_upload(Call& call) {
     XmlWriter xml("CompleteMultipartUploadResult");
     xml.text("Location", uri_encode(request.path, UriPart::path));
     xml.text("Bucket", request.bucket)
-        .text("Key", request.key)
+        .optional_text("Key", request.key)
         .text("ETag", in_quotes(object.etag));
     const Checksum checksum = stored_checksum(object.headers);
     add_checksum(xml, checksum);

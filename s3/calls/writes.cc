@@ -50,6 +50,10 @@ Status delete_listed(const Call& call, const XmlElement& object) {
             LFS_TRY(check_version_id(field.text));
         } else if (field.name != "Key") {
             return error(Code::not_implemented, excerpt(field.name) + " is not supported");
+        } else if (field.has_literal_cr) {
+            return error(Code::invalid_argument,
+                         "the key has a literal carriage return, which XML reads as a line feed: "
+                         "write it as &#13;");
         }
     }
     return call.store.remove(call.request.bucket, object.text_of("Key"), condition);
@@ -100,11 +104,12 @@ Result<Reply> delete_objects(Call& call) {
     std::erase_if(objects, [](const XmlElement& one) { return one.name == "Quiet"; });
     const bool have_keys = std::ranges::all_of(objects, [](const XmlElement& one) {
         return one.name == "Object" && !one.text_of("Key").empty() &&
-               one.find("Key")->children.empty();
+               one.find("Key")->children.empty() &&
+               std::ranges::count(one.children, std::string("Key"), &XmlElement::name) == 1;
     });
     if (!have_keys || objects.empty() || objects.size() > kPageItemsMax)
         return error(Code::malformed_xml,
-                     fmt::format("expected 1 to {} objects, each with a key", kPageItemsMax));
+                     fmt::format("expected 1 to {} objects, each with one key", kPageItemsMax));
     LFS_TRY(call.store.find_bucket(call.request.bucket));
     call.accept();  // from here on, errors belong to single keys
 

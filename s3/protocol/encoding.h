@@ -11,7 +11,7 @@
 
 namespace lumeofs::s3 {
 
-// A path keeps its slashes. In a query, '+' is a space.
+// A path keeps its slashes. In a query, and in the source of a copy, '+' is a space.
 enum class UriPart : bool { path, query };
 std::string uri_encode(std::string_view bytes, UriPart part);
 std::optional<std::string> uri_decode(std::string_view text, UriPart part);

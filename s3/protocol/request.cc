@@ -34,6 +34,8 @@ Result<Fields> merge_headers(const Fields& lines) {
         const auto earlier = std::ranges::find(headers, lower, &Fields::value_type::first);
         if (earlier == headers.end()) {
             headers.emplace_back(lower, trim(value));
+        } else if (lower == "x-amz-copy-source") {  // joined, they would name a third object
+            return error(Code::invalid_argument, "x-amz-copy-source is repeated");
         } else {
             earlier->second.append(",").append(trim(value));
         }
@@ -125,13 +127,15 @@ Result<Request> parse_request(std::string_view method,
 }
 
 Result<ObjectName> parse_copy_source(std::string_view text) {
-    LFS_ASSIGN(const std::string path, decode_uri_part(cut(text, '?').first, UriPart::path));
-    LFS_ASSIGN(const Fields query, parse_query(cut(text, '?').second));
-    LFS_TRY(check_version_id(field_value(query, "versionId")));
+    const auto [name, suffix] = cut(text, '?');
+    LFS_ASSIGN(const std::string path, decode_uri_part(name, UriPart::query));
     const auto [bucket, key] =
         cut(std::string_view(path).substr(path.starts_with('/') ? 1 : 0), '/');
-    if (bucket.empty() || key.empty() || query.size() > (find_field(query, "versionId") ? 1 : 0))
+    // Any other suffix is the end of a key that was not encoded.
+    const bool is_whole = name.size() == text.size() || suffix.starts_with("versionId=");
+    if (bucket.empty() || key.empty() || !is_whole)
         return error(Code::invalid_argument, "x-amz-copy-source must be a URL-encoded BUCKET/KEY");
+    LFS_TRY(check_version_id(cut(suffix, '=').second));
     return ObjectName{std::string(bucket), std::string(key)};
 }
 

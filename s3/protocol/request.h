@@ -40,6 +40,8 @@ Result<Request> parse_request(std::string_view method,
 struct ObjectName {
     std::string bucket, key;
 };
+// As in Amazon S3, '+' is a space in this header. The signature covers it as sent, so unlike in a
+// path, a wrong reading would go unnoticed.
 Result<ObjectName> parse_copy_source(std::string_view text);
 // Without versioning, an object's only version is "null". "" is accepted too.
 Status check_version_id(std::string_view id);

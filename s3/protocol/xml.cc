@@ -16,6 +16,7 @@ namespace {
 // Expat may call a handler even after it was stopped.
 struct TreeBuilder {
     XML_Parser parser;
+    std::string_view document;
     std::vector<XmlElement> open = {XmlElement()};  // the first stands for the document
     size_t elements = 0;
     std::string refusal = {};
@@ -29,6 +30,15 @@ struct TreeBuilder {
             return refuse(
                 fmt::format("more than {} levels or {} elements", kXmlDepthMax, kXmlElementsMax));
         open.emplace_back().name = name.substr(name.find(':') + 1);
+    }
+    // Expat reports each line end on its own.
+    void add_text(std::string_view text) {
+        open.back().text += text;
+        if (text != "\n") return;
+        const std::string_view source =
+            document.substr(static_cast<size_t>(XML_GetCurrentByteIndex(parser)),
+                            static_cast<size_t>(XML_GetCurrentByteCount(parser)));
+        open.back().has_literal_cr |= source.find('\r') != source.npos;
     }
     void end() {
         if (!refusal.empty()) return;
@@ -76,14 +86,14 @@ Result<XmlElement> parse_xml(std::string_view document, std::string_view root_na
     const std::unique_ptr<XML_ParserStruct, void (*)(XML_Parser)> owner(XML_ParserCreate(nullptr),
                                                                         XML_ParserFree);
     if (!owner) return Errc::nomem;
-    TreeBuilder tree{owner.get()};
+    TreeBuilder tree{owner.get(), document};
     XML_SetUserData(tree.parser, &tree);
     XML_SetElementHandler(
         tree.parser,
         [](void* data, const char* name, const char**) { builder_of(data).start(name); },
         [](void* data, const char*) { builder_of(data).end(); });
     XML_SetCharacterDataHandler(tree.parser, [](void* data, const char* text, int size) {
-        builder_of(data).open.back().text.append(text, static_cast<size_t>(size));
+        builder_of(data).add_text({text, static_cast<size_t>(size)});
     });
     XML_SetStartDoctypeDeclHandler(tree.parser,
                                    [](void* data, const char*, const char*, const char*, int) {
@@ -130,6 +140,13 @@ XmlWriter& XmlWriter::exact_text(std::string_view name, std::string_view value) 
     open(name);
     append_escaped(value, true, &document_);
     return close();
+}
+
+XmlWriter& XmlWriter::optional_text(std::string_view name, std::string_view value) {
+    std::string exact, replaced;
+    append_escaped(value, true, &exact);
+    append_escaped(value, false, &replaced);
+    return exact == replaced ? text(name, value) : *this;
 }
 
 XmlWriter& XmlWriter::number(std::string_view name, uint64_t value) {

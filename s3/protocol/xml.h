@@ -15,6 +15,8 @@ struct XmlElement {
     std::string name;  // without a namespace prefix
     std::string text;
     std::vector<XmlElement> children;
+    // XML reads a literal CR or CRLF as a line feed, so `text` may differ from what was meant.
+    bool has_literal_cr = false;
 
     const XmlElement* find(std::string_view child) const;  // or null
     std::string text_of(std::string_view child) const;     // or ""
@@ -37,6 +39,8 @@ public:
     // They stay, controls as references, as in S3's listings. A strict parser then fails, which
     // is better than a wrong name, and the client asks again with encoding-type=url.
     XmlWriter& exact_text(std::string_view name, std::string_view value);
+    // Omits the element if XML cannot represent the value: for a name that the client has sent.
+    XmlWriter& optional_text(std::string_view name, std::string_view value);
     XmlWriter& number(std::string_view name, uint64_t value);
     XmlWriter& flag(std::string_view name, bool value);
     std::string finish();  // closes all open elements

@@ -7,7 +7,7 @@ import os
 import pathlib
 import re
 import zlib
-from urllib.parse import urlsplit
+from urllib.parse import quote, quote_plus, urlsplit
 from xml.etree import ElementTree
 
 from botocore.auth import SigV4Auth
@@ -141,6 +141,46 @@ def names_stay_text(site, bucket):
     assert os.listdir(f"{site.mount}/{bucket}") == keys[:1]
 
 
+def similar_names_stay_apart(site, bucket):
+    s3, directory = site.s3, pathlib.Path(site.mount, bucket)
+    keys = ["a", "a b", "a+b", "a%20b", "a%2Bb", "a?", "a#", "a ", " a", "a\r", "a\n"]
+    for key in keys:
+        (directory / key).write_bytes(key.encode())
+    upload = s3.create_multipart_upload(Bucket=bucket, Key="copy")["UploadId"]
+    copy, part = f"/{bucket}/copy", f"/{bucket}/copy?partNumber=1&uploadId={upload}"
+    for key in keys:
+        for encode in quote, quote_plus:
+            source = {"x-amz-copy-source": f"{bucket}/{encode(key)}"}
+            assert send_signed(site, "PUT", copy, None, source) == 200, source
+            assert (directory / "copy").read_bytes() == key.encode(), source
+    assert send_signed(site, "PUT", part, None, {"x-amz-copy-source": f"{bucket}/a+b"}) == 200
+    parts = s3.list_parts(Bucket=bucket, Key="copy", UploadId=upload)["Parts"]
+    assert parts[0]["ETag"] == f'"{hashlib.md5(b"a b").hexdigest()}"'
+    unencoded = {"x-amz-copy-source": f"{bucket}/a?"}
+    assert send_signed(site, "PUT", copy, None, unencoded) == "InvalidArgument"
+    for prefix in "a ", "a+", "a%", "a\0", "/a", "./a":
+        page = s3.list_objects_v2(Bucket=bucket, Prefix=prefix).get("Contents", [])
+        assert [one["Key"] for one in page] == sorted(k for k in keys if k.startswith(prefix))
+
+    # A path is signed in its canonical form, so a plus sign that means a space is refused.
+    url = s3.generate_presigned_url("delete_object", {"Bucket": bucket, "Key": "a b"})
+    assert send("DELETE", url.replace("a%20b", "a+b"))[0] == "SignatureDoesNotMatch"
+    for key, result, removed in (("a\r", 200, []), ("a</Key><Key>a#", "MalformedXML", []),
+                                 ("a&#13;", 200, ["a\r"]), (" a", 200, [" a"])):
+        before = set(os.listdir(directory))
+        body = f"<Delete><Object><Key>{key}</Key></Object></Delete>"
+        assert send_signed(site, "POST", f"/{bucket}?delete", body) == result, key
+        assert list(before - set(os.listdir(directory))) == removed, key
+
+    name = {"Bucket": bucket, "Key": "\x1b"}
+    started = s3.create_multipart_upload(**name)
+    name["UploadId"] = started["UploadId"]
+    parts = [{"PartNumber": 1, "ETag": s3.upload_part(**name, PartNumber=1, Body=b"x")["ETag"]}]
+    for reply in (started, s3.list_parts(**name),
+                  s3.complete_multipart_upload(**name, MultipartUpload={"Parts": parts})):
+        assert "Key" not in reply
+
+
 def parts_are_copied_and_have_checksums(site, bucket):
     s3, name, data = site.s3, {"Bucket": bucket, "Key": "k"}, (os.urandom(PART), b"2345")
     pathlib.Path(site.mount, bucket, "source").write_bytes(b"0123456")
@@ -162,4 +202,5 @@ def parts_are_copied_and_have_checksums(site, bucket):
 
 
 CHECKS = (reads_have_ranges_conditions_and_metadata, only_signed_requests_pass,
-          a_refused_write_changes_nothing, names_stay_text, parts_are_copied_and_have_checksums)
+          a_refused_write_changes_nothing, names_stay_text, similar_names_stay_apart,
+          parts_are_copied_and_have_checksums)
