@@ -8,6 +8,7 @@
 #include "common/coding/code.h"
 #include "common/config/daemon_program.h"
 #include "common/env/boot_id.h"
+#include "common/env/guarded_files.h"
 #include "common/env/legacy_data.h"
 #include "common/env/own_addresses.h"
 #include "common/env/service_manager.h"
@@ -37,7 +38,8 @@ static Result<Hosts> await_network(const chunkd::ChunkdConfig& config) {
 int main(int argc, char** argv) {
     DaemonProgram program("lumeofs-chunkd", load_usable_config, check_can_start);
     if (!program.begin(argc, argv)) return program.exit_status();
-    StartupFiles files(program.fs(), program.config().data_dirs);
+    GuardedFiles guarded(program.fs());
+    StartupFiles files(guarded, program.config().data_dirs);
     const Status supported = refuse_legacy_data(files, program.config().data_dirs);
     if (!supported.is_ok()) return program.fail(supported);
 
@@ -69,7 +71,9 @@ int main(int argc, char** argv) {
     if (!started.is_ok()) {
         loop.run_and_wait([&] { server.reset(); });
         loop.stop();
-        return program.fail(started);
+        const int status = program.fail(started);
+        if (guarded.was_replaced()) begin_anew(argv);
+        return status;
     }
     StateTeller teller(loop,
                        [&] { return server->serving() ? "serving" : "waiting for a leader"; });
@@ -77,9 +81,17 @@ int main(int argc, char** argv) {
             "chunkd {} listens on {}",
             program.config().node_id.value,
             program.config().listen_address());
+    // Without a store it writes nothing, so nothing else would notice that its disks have come.
+    Timer watch(loop);
+    const auto check_directories = [&] {
+        if (server->store() != nullptr) return watch.stop();
+        if (const Status same = guarded.check_all(); !same.is_ok()) fail(same);
+    };
+    loop.run_and_wait([&] { watch.repeat(kSecond, check_directories); });
     program.run(loop, [&] {
         server->await_mounts(claim_shutdown_wait(), [&] { server->stop([&] { loop.stop(); }); });
     });
     server.reset();
+    if (program.exit_status() == kExitFailure && guarded.was_replaced()) begin_anew(argv);
     return program.end(argv);
 }

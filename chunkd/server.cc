@@ -13,6 +13,7 @@
 #include "common/base/planted_bug.h"
 #include "common/base/release.h"
 #include "common/base/words.h"
+#include "common/env/guarded_files.h"
 #include "common/wire/frame.h"
 
 namespace lumeofs::chunkd {
@@ -52,7 +53,9 @@ Status ChunkdServer::open_disks() {
         dirs.push_back(parent_dir(dir));
     }
     if (dirs.empty()) return Status(Errc::io, "none of the data disks is mounted");
-    LFS_ASSIGN(identity_, NodeIdentity::open(env_.fs, dirs, config_.node_id, prng_));
+    auto identity = NodeIdentity::open(env_.fs, dirs, config_.node_id, prng_);
+    if (!identity) return explain_unwritable(identity.status());
+    identity_ = std::move(*identity);
     standings_ = std::make_unique<Standings>(env_.loop, env_.fs, dirs, save_later());
     return identity_->has_cluster() ? open_store() : Status();
 }
@@ -73,7 +76,8 @@ Status ChunkdServer::start() {
                                                  env_.http,
                                                  config_.auth.is_open,
                                                  [this](uint32_t group) { return driver(group); },
-                                                 [this] { return settings_.account(); }});
+                                                 [this] { return settings_.account(); },
+                                                 env_.keys.get()});
     first_->metad().start();
     return Status();
 }

@@ -399,9 +399,9 @@ std::string NodeService::refusal(NodeId id,
         } else {
             text = fmt::format(
                 "{} started with a different or empty data directory, so its replicas are missing. "
-                "Restore the original directory with its chunkd.identity or, if that is lost, run "
-                "`lumeofs node readmit {}` to re-replicate its chunks. A new chunkd needs a "
-                "node_id of its own",
+                "Are its disks mounted? Restore the original directory with its chunkd.identity "
+                "or, if that is lost, run `lumeofs node readmit {}` to re-replicate its chunks. A "
+                "new chunkd needs a node_id of its own",
                 chunkd_name(id),
                 chunkd_name(id));
         }
