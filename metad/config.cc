@@ -140,6 +140,10 @@ Result<MetadConfig> read(JsonConfig json) {
     config.peers_file = json.text("peers_file", "");
     if (json.has("peers_file") && !config.peers_file.starts_with('/'))
         json.refuse("peers_file", "an absolute path");
+    config.history_file = json.text("history_file", "");
+    if (json.has("history_file") && (!config.history_file.starts_with('/') ||
+                                     config.history_file.starts_with(config.data_dir + "/")))
+        json.refuse("history_file", "an absolute path outside data_dir");
     read_settings(json, &config);
     config.database_cache_size = json.number(
         "database_cache_size", config.database_cache_size, 1 << 20, uint64_t{1} << 40, "bytes");
@@ -165,6 +169,7 @@ Result<MetadConfig> read(JsonConfig json) {
 Result<MetadConfig> load_metad_config(FileSystem& fs, const std::string& path) {
     LFS_ASSIGN(auto json, JsonConfig::load(fs, path));
     LFS_ASSIGN(MetadConfig config, read(std::move(json)));
+    if (config.history_file.empty()) config.history_file = path + ".history";
     if (config.peers_file.empty()) return config;
     if (const Result<bool> exists = fs.exists(config.peers_file); exists && !*exists) return config;
     // Without the file's list, a metad that has lost its disk could found a second cluster.

@@ -34,6 +34,7 @@ struct MetadConfig {
     std::string data_dir;
     std::vector<PeerConfig> peers;  // all members at the first start, this one included
     std::string peers_file;         // notes the group as it has become; at a start it gives `peers`
+    std::string history_file;       // see history_file.h; "": none
     Nanos election_timeout = kElectionTimeoutMin;
     Nanos heartbeat_interval = kRaftHeartbeat;
     uint64_t raft_log_max_size = uint64_t{256} << 20;

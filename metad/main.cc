@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // lumeofs-metad: a metadata server. Wiring only; server.cc is the contents page.
 //
-// A full disk is no reason to end: the process begins anew and waits for room in start_with_room().
+// A full disk is no reason to end, and neither is one that is mounted over the data directory: the
+// process begins anew, and waits in start_when_possible() if it must.
 #include <cstdlib>
 #include <memory>
 
 #include "common/auth/certificate.h"
 #include "common/auth/key_file.h"
 #include "common/config/daemon_program.h"
+#include "common/env/guarded_files.h"
 #include "common/env/legacy_data.h"
 #include "common/env/own_addresses.h"
 #include "common/env/service_manager.h"
@@ -22,19 +24,19 @@ using namespace lumeofs;
 
 namespace {
 
-constexpr Nanos kLookForRoomEvery = 2 * kSecond;
+constexpr Nanos kLookAtDiskEvery = kSecond;
 constexpr Nanos kBackupPatience = 2 * kSecond;
 
-// With the server or without, as `start` says. Waits as long as the disk has no room for one.
-Status start_with_room(const std::function<Status()>& start) {
-    Status status = start();
-    if (status.code() == Errc::nospc) LFS_LOG(error, "{}", status.text());
-    while (status.code() == Errc::nospc) {
-        tell_service_manager(status.text());
-        if (!pause_daemon(kLookForRoomEvery)) return Status(Errc::intr, "told to end");
-        status = start();
+// Waits as long as the disk has no room, or is not the right one.
+Status start_when_possible(const std::function<Status()>& start) {
+    for (std::string told;;) {
+        Status status = start();
+        if (status.code() != Errc::nospc && status.code() != Errc::again) return status;
+        if (told != status.text()) LFS_LOG(error, "{}", status.text());
+        told = status.text();
+        tell_service_manager(told);
+        if (!pause_daemon(kLookAtDiskEvery)) return Status(Errc::intr, "told to end");
     }
-    return status;
 }
 
 Result<Hosts> await_network(const metad::MetadConfig& config) {
@@ -73,6 +75,28 @@ void stop_when_free(RealLoop& loop, metad::MetadServer& server, const std::funct
     server.await_mounts(claim_shutdown_wait(), [&, end] { stop_server(loop, server, end); });
 }
 
+Result<std::shared_ptr<auth::ClusterKeys>> open_keys(const AuthConfig& login) {
+    auto keys = auth::open_keyring<auth::ClusterKeys>(login.key_file, {Role::metad});
+    if (!keys) return login.explained(keys.status(), "lumeofs init");
+    if (*keys) (*keys)->optional = login.optional;
+    return keys;
+}
+
+Status start_server(const metad::MetadEnv& env,
+                    RealLoop& loop,
+                    const metad::MetadConfig& config,
+                    std::unique_ptr<metad::MetadServer>* server) {
+    Status status;
+    loop.run_and_wait([&] {
+        *server = std::make_unique<metad::MetadServer>(env, config);
+        status = (*server)->start();
+        if (!status.is_ok()) server->reset();
+    });
+    if (status.is_ok())
+        LFS_LOG(info, "metad {} listens on {}", config.node_id.value, config.listen_address());
+    return status;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -85,12 +109,11 @@ int main(int argc, char** argv) {
     if (!supported.is_ok()) return program.fail(supported);
 
     metad::Db::tune_library();
-    const AuthConfig& login = program.config().auth;
-    const auto keys = auth::open_keyring<auth::ClusterKeys>(login.key_file, {Role::metad});
-    if (!keys) return program.fail(login.explained(keys.status(), "lumeofs init"));
-    if (*keys) (*keys)->optional = login.optional;
+    const auto keys = open_keys(program.config().auth);
+    if (!keys) return program.fail(keys.status());
     const Result<Hosts> own = await_network(program.config());
     if (!own) return kExitOk;  // a signal has ended the wait
+    GuardedFiles files(program.fs(), program.config().data_dir);
     RealLoop loop;
     auto wires = std::make_unique<NngTransport>(loop, *keys);
     wires->use_own_addresses(program.config().address, *own);
@@ -99,47 +122,36 @@ int main(int argc, char** argv) {
     HttpCompanion http(loop);
     http.hosts = *own;
     Status failure;
-    auto fail = [&](const Status& why) {
-        failure = why;
-        loop.stop();
-    };
     auto end = [&](const Status& why) {
         const int status = program.fail(why);
-        if (why.code() == Errc::nospc) begin_anew(argv);
+        if (why.code() == Errc::nospc || files.was_replaced()) begin_anew(argv);
         return status;
     };
     auto end_now = [&](const Status& why) { std::_Exit(end(why)); };
-    metad::MetadEnv env{loop,
-                        program.fs(),
-                        transport,
-                        system_random(),
-                        "",
-                        false,
-                        fail,
-                        end_now,
-                        &side,
-                        &http,
-                        *keys};
+    auto fail = [&](const Status& why) {
+        if (files.was_replaced()) end_now(why);  // SQLite is not guarded, so it is not closed
+        failure = why;
+        loop.stop();
+    };
+    metad::MetadEnv env{
+        loop, files, transport, system_random(), "", false, fail, end_now, &side, &http, *keys};
     std::unique_ptr<metad::MetadServer> server;
-    const Status started = start_with_room([&] {
-        Status status;
-        loop.run_and_wait([&] {
-            server = std::make_unique<metad::MetadServer>(env, program.config());
-            status = server->start();
-            if (!status.is_ok()) server.reset();
-        });
-        return status;
-    });
+    const Status started =
+        start_when_possible([&] { return start_server(env, loop, program.config(), &server); });
     if (!started.is_ok()) {
         loop.stop();
-        return started.code() == Errc::intr ? kExitOk : program.fail(started);
+        return started.code() == Errc::intr ? kExitOk : end(started);
     }
-    LFS_LOG(info,
-            "metad {} listens on {}",
-            program.config().node_id.value,
-            program.config().listen_address());
     StateTeller teller(loop, [&] { return server->state_line(); });
-    const auto stop = [&] { stop_when_free(loop, *server, [&] { return program.end(argv); }); };
+    const auto check_directory = [&] {
+        if (const Status same = files.check_all(); !same.is_ok()) end_now(same);
+    };
+    Timer watch(loop);
+    loop.run_and_wait([&] { watch.repeat(kLookAtDiskEvery, check_directory); });
+    const auto stop = [&] {
+        if (!files.check_all().is_ok()) std::_Exit(program.end(argv));
+        stop_when_free(loop, *server, [&] { return program.end(argv); });
+    };
     program.run(loop, stop, [&](const auto& config) { server->set_exports(config.exports); });
     server.reset();
     return failure.is_ok() ? program.end(argv) : end(failure);

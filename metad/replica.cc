@@ -167,6 +167,10 @@ Status Replica::open_raft() {
         options.is_detached = [this] { return !place_.cluster->consensus.leader(); };
         options.is_gone = [this](NodeId node) { return place_.cluster->address_of(node).empty(); };
     }
+    if (HistoryFile* history = place_.history) {
+        options.known_cluster = history->known();
+        options.on_applied = [history](raft::Uuid cluster) { history->record(cluster); };
+    }
     options.log_bytes_kept = options.log_bytes_max / 8;
     options.hello = shelter_.hello;
     options.on_failure = env_.on_failure;

@@ -38,6 +38,7 @@ public:
         consensus::Neighbours* neighbours = nullptr;
         std::shared_ptr<ClusterView> cluster = {};
         std::function<Status()> on_put_back = {};
+        HistoryFile* history = nullptr;  // of group 0
     };
 
     Replica(const Shelter& shelter, Place place);

@@ -8,6 +8,7 @@
 #include "common/auth/roles.h"
 #include "common/base/log.h"
 #include "common/base/words.h"
+#include "common/env/guarded_files.h"
 #include "common/wire/frame.h"
 #include "common/wire/method.h"
 #include "metad/idle_probe.h"
@@ -107,7 +108,7 @@ Status MetadServer::check_key() const {
     const auth::Token& key = env_.keys->current();
     const ClusterRow own = state().cluster();
     if (key.cluster_id_high == own.cluster_id_high && key.cluster_id_low == own.cluster_id_low)
-        return ok_status();
+        return check_key_is_current(state(), *env_.keys, config_.auth.key_file);
     return Status(
         Errc::config,
         fmt::format(
@@ -125,29 +126,6 @@ Status MetadServer::check_restore() const {
     return Status(
         Errc::config,
         "a restore into " + config_.data_dir + " did not finish: run the same command again");
-}
-
-// With keys the id of a cluster is that of its key. An emptied metad that knows no others would
-// found it a second time, and the true metads would believe it [98 founded twice].
-Status MetadServer::check_first_start() {
-    if (config_.auth.key_file.empty()) return ok_status();
-    const std::string mark = config_.auth.key_file + ".used";
-    LFS_ASSIGN(const bool has_disk, env_.fs.exists(config_.data_dir + "/raft/identity"));
-    LFS_ASSIGN(const bool is_used, env_.fs.exists(mark));
-    if (is_used && !has_disk && config_.peers.size() == 1) {
-        return Status(Errc::config,
-                      fmt::format("{} is empty, but this key already belongs to a cluster ({}). Is "
-                                  "its disk mounted? If there are other metads, list them all in "
-                                  "\"peers\". For a new cluster, move {} away and run lumeofs init",
-                                  config_.data_dir,
-                                  mark,
-                                  parent_dir(mark)));
-    }
-    if (const auto made = is_used ? Status() : env_.fs.open(mark, {.create = true}).status();
-        !made.is_ok())
-        LFS_LOG(
-            warn, "cannot create {}, which guards against an emptied disk: {}", mark, made.text());
-    return ok_status();
 }
 
 // Its key is of the current generation, so it has been restarted before the old one is retired.
@@ -183,7 +161,9 @@ Hello MetadServer::own_hello() const {
 }
 
 Status MetadServer::start() {
-    LFS_ASSIGN(lock_, consensus::lock_data_dir(files_, config_.data_dir));
+    auto lock = consensus::lock_data_dir(files_, config_.data_dir);
+    if (!lock) return explain_unwritable(lock.status());
+    lock_ = std::move(*lock);
     LFS_TRY(check_restore());
     LFS_TRY(open_ballast());
     const Shelter shelter{env_, config_, files_, prng_, [this] { return own_hello(); }};
@@ -192,13 +172,18 @@ Status MetadServer::start() {
         peers.push_back({peer.node, raft::MemberRole::voter, peer.address});
     Replica::Place place{env_.loop, env_.transport, peers};
     place.on_put_back = [this] { return volumes_->give_up_votes(0); };
+    place.history = &history_;
     first_ = std::make_unique<Replica>(shelter, std::move(place));
     LFS_TRY(first_->open_state());
     LFS_TRY(check_key());
-    LFS_TRY(check_first_start());
+    LFS_TRY(history_.load());
+    if (state().is_bootstrapped()) LFS_TRY(history_.check(state()));
     const SettingValues configured = settings_in(config_);
     override_at_start(stored_settings(state().records()), &config_);
     LFS_TRY(first_->open());
+    // After a power failure, a young cluster may be in the log alone.
+    if (raft().log().last()) LFS_TRY(history_.check(state()));
+    if (state().is_bootstrapped()) history_.record(raft().cluster());
     use_local_settings(first_->admin().here(),
                        {config_.given_settings, configured, settings_in(config_)});
     volumes_ = std::make_unique<Volumes>(

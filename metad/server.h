@@ -17,6 +17,7 @@
 #include "common/env/side_work.h"
 #include "common/env/transport.h"
 #include "metad/config.h"
+#include "metad/history_file.h"
 #include "metad/service/leader/disk_room.h"
 
 namespace lumeofs {
@@ -66,6 +67,7 @@ public:
 
     // config: the data directory is foreign, an address cannot be listened on. corrupt: damage.
     // nospc: the disk is full, and this can begin as soon as there is room.
+    // again: the directory has another history, and this can begin once the right disk is mounted.
     Status start();
     // Before a clean stop at a host shutdown: see common/admin/shutdown_wait.h.
     void await_mounts(Nanos limit, Task done);
@@ -87,7 +89,6 @@ private:
     Status open_ballast();
     Status check_key() const;
     Status check_restore() const;
-    Status check_first_start();
     RpcServerEvents door(std::function<bool()> leads);
     Status listen();
     void listen_on_vip();
@@ -102,6 +103,7 @@ private:
     MetadEnv env_;
     MetadConfig config_;
     BallastedFiles files_;  // of data_dir
+    HistoryFile history_{env_.fs, config_};
     Prng prng_;
     std::unique_ptr<FileLock> lock_;  // of data_dir, longer than anything in it is open
     std::unique_ptr<Replica> first_;  // of group 0

@@ -293,6 +293,11 @@ Status write_daemon_files(const Enrolment& daemon, const std::string& etc, Json 
         // The daemon is another user, whom a umask must not keep out.
         if (!write_whole_file(file, config.indented() + "\n") || lchmod(file.c_str(), 0644) != 0)
             return Status(Errc::io, "cannot write " + file);
+        // Records of an earlier cluster would keep the metad from founding the one of this new key.
+        if (daemon.role == Role::metad && daemon.metads.is_null()) {
+            for (const std::string& record : {file + ".history", key_file + ".used"})
+                unlink(record.c_str());
+        }
     }
     LFS_TRY(auth::write_key_file(key_file, daemon.keys));
     give_to_daemons(key_file);

@@ -29,6 +29,7 @@ Result<std::unique_ptr<RaftDriver>> RaftDriver::open(const Env& env,
     LFS_ASSIGN(std::unique_ptr<Storage> storage,
                Storage::open(env.loop, env.fs, storage_options(options, prng.fork("ids")), state));
     LFS_TRY(storage->check_not_ahead());
+    if (!storage->identity.known) storage->identity.known = options.known_cluster;
     storage->log->start_queue(env.loop);
     storage->hard_state->start_queue(storage->log->queue());
     std::unique_ptr<RaftDriver> driver(
@@ -241,6 +242,7 @@ void RaftDriver::flush_links() {
 }
 
 void RaftDriver::applied(const std::vector<raft::Entry>& entries, std::vector<Bytes> replies) {
+    if (options_.on_applied) options_.on_applied(cluster());
     env_.transport.hold_sends(true);
     for (size_t i = 0; i < entries.size(); ++i) {
         proposals_.applied(entries[i].index, entries[i].term, std::move(replies[i]));

@@ -63,6 +63,10 @@ struct DriverOptions {
     std::function<std::optional<LogIndex>()> copied;
     // Others have found this disk in an older state. It has its old name still.
     std::function<Status()> on_put_back;
+    // A cluster that this metad was in, by a record outside data_dir (founding.h); 0 = of none.
+    raft::Uuid known_cluster;
+    // With the cluster's name, before the proposers of applied entries hear of it; may be empty.
+    std::function<void(raft::Uuid)> on_applied;
     // Of a volume. Its `peers` are all metads that may take it in. People give it no orders
     // about members.
     bool may_found = true;

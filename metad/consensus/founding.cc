@@ -17,15 +17,17 @@ std::string who_knows(const Group& group) {
                                    : other                     ? other->cluster
                                                                : raft::Uuid();
         if (!cluster) continue;
-        if (!known) known = cluster;
+        if (!known || known == kUnnamedCluster) known = cluster;
         who += fmt::format("{}metad {}", who.empty() ? "" : ", ", peer.id.value);
     }
     if (who.empty()) return "";
     return fmt::format(
-        "not creating a new cluster: cluster {} already exists, but no metad with its data is "
-        "reachable. Start that metad with its disk. If the disk and all files are permanently "
-        "lost, empty the data_dir of {} to create a new cluster",
-        known.to_string(),
+        "not creating a new cluster: {} already exists, but no metad with its data is reachable. "
+        "Are the metadata disks mounted? A metad resumes once its disk is there. If all are "
+        "permanently lost, restore a backup (BACKUP.md). To create a new cluster instead, stop the "
+        "metads, empty the data_dir of {}, and delete the *.history and *.used files beside their "
+        "configurations and keys",
+        known == kUnnamedCluster ? "one" : "cluster " + known.to_string(),
         who);
 }
 
@@ -52,8 +54,9 @@ std::string why_it_waits(const Group& group) {
         if (!other.cluster || other.peers != 0) continue;
         return fmt::format(
             "this metad is empty, and metad {} already belongs to cluster {}: this one is inactive "
-            "until it is admitted. If it is new, or its old disk is permanently lost, run: {} (if "
-            "there is no leader, first follow the advice of metad {})",
+            "until it is admitted. Is its disk mounted? If it is new, or its old disk is "
+            "permanently lost, run: {} (if there is no leader, first follow the advice of metad "
+            "{})",
             node.value,
             other.cluster.to_string(),
             readmit_command(group.own().node),

@@ -8,10 +8,12 @@
 // voters one after another, by ordinary changes. If only one peer has a cluster, or is silent,
 // nobody founds.
 //
-// Invariant: nobody founds while a metad of the configuration has heard of a cluster from one that
-// had its log. It remembers that durably (Identity::known) and introduces itself with it: the
-// cluster may have served without it, and have lost its disks since. Only people give it up, by
-// emptying the metads that know it. Hearsay does not spread: they can do that one by one.
+// Invariant: nobody founds while a metad of the configuration knows of a cluster. It has either
+// heard of one from a metad that had its log, and remembers that durably (Identity::known), or it
+// was in one, by a record outside its directory (DriverOptions::known_cluster). It introduces
+// itself with that cluster, whose disks may be lost or just not mounted yet. Only an administrator
+// gives the cluster up, by emptying the metads that know it and deleting their records. Hearsay
+// does not spread, so that can be done one metad at a time.
 //
 // A second, empty cluster is harmless even if the answers were out of date: consensus serves nobody
 // while a member is awaited (RaftDriver::publish_leadership). So clients and chunkds never see a
@@ -33,6 +35,9 @@
 #include "metad/consensus/group.h"
 
 namespace lumeofs::consensus {
+
+// Stands for a cluster that is known to exist, but not by its name.
+inline constexpr raft::Uuid kUnnamedCluster{0, 1};
 
 // The membership to found the group with, if it is for this metad to do it now.
 std::optional<raft::Membership> may_found(const Group& group);

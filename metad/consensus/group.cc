@@ -143,9 +143,9 @@ std::string Group::needs_people() const {
         });
     if (others_lost && other_members().empty() && (members.size() > 1 || !member)) {
         return fmt::format(
-            "no other metad can vote: their disks are new or may have lost data. If no newer disks "
-            "exist, continue from this one: lumeofs raft recover {}. Changes that had not reached "
-            "it will be lost",
+            "no other metad can vote: their disks are new or may have lost data. Are their disks "
+            "mounted? If no newer disks exist, continue from this one: lumeofs raft recover {}. "
+            "Changes that had not reached it will be lost",
             own_.node.value);
     }
     if (member) return "";

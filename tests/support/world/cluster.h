@@ -63,6 +63,7 @@ struct Process {
     std::unique_ptr<SimSqliteVfs> sqlite;
     auth::Tokens key_file;                                 // it survives everything
     std::function<void(chunkd::ChunkdConfig&)> configure;  // at each start; may be empty
+    std::string history_file;                              // of a metad; on `disk`
     ClockSkew skew;
     Nanos step_cost = 0;                      // of SimSqliteVfs::kSteps instructions
     Nanos sync_cost = 0;                      // of one sync of its disk
