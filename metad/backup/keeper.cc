@@ -12,6 +12,7 @@ namespace {
 
 constexpr Nanos kRestPerPiece = 20 * kMillisecond;  // at most 50 MB/s
 constexpr Nanos kTryAgain = kMinute;
+constexpr Nanos kConfirmEvery = kMinute;
 constexpr Nanos kStreamPatience = 20 * kSecond;
 
 }  // namespace
@@ -77,10 +78,30 @@ void Keeper::read_schedule() {
     if (schedule_ && metad_.group != 0) schedule_->to += fmt::format("/group-{}", metad_.group);
     const bool is_same = (before ? before->since : 0) == (schedule_ ? schedule_->since : 0);
     if (is_same && (!chain_ || chain_->generation == state.cluster().generation)) return;
+    forget_folder();
+    trouble_.clear();
+}
+
+void Keeper::forget_folder() {
     has_looked_ = false;
     chain_.reset();
+    scheduled_path_.clear();
     scheduled_at_ = 0;
-    trouble_.clear();
+}
+
+// A log is useless without the full backup before it.
+void Keeper::confirm_folder(Task then) {
+    confirmed_at_ = loop_.now();
+    const auto find = [&fs = fs_, path = scheduled_path_]() -> Status {
+        LFS_ASSIGN(const bool is_there, fs.exists(path));
+        return is_there ? Status() : Status(Errc::noent);
+    };
+    aside(find, [this, then = std::move(then)](const Status& status) {
+        if (status.is_ok()) return then();
+        if (status.code() != Errc::noent) return end(status);
+        LFS_LOG(warn, "the backup {} is gone: reading its directory again", scheduled_path_);
+        forget_folder();
+    });
 }
 
 void Keeper::follow_schedule(const ConsensusStatus& raft) {
@@ -93,7 +114,9 @@ void Keeper::follow_schedule(const ConsensusStatus& raft) {
     // Half a beat early rather than late.
     if (copied() && metad_.state.reign().last_command > chain_->at.index &&
         std::abs(now - chain_->taken_at) + kBeat / 2 >= schedule_->log_every) {
-        begin({Kind::log, schedule_->to, schedule_->retention});
+        confirm_folder([this] { begin({Kind::log, schedule_->to, schedule_->retention}); });
+    } else if (loop_.now() - confirmed_at_ >= kConfirmEvery) {
+        confirm_folder([] {});
     }
 }
 
@@ -107,6 +130,7 @@ void Keeper::note_scheduled(const Stored& file) {
     if (file.head.kind == Kind::log) return;
     last_ = file;
     scheduled_at_ = file.head.taken_at;
+    scheduled_path_ = file.path;
 }
 
 void Keeper::look_into_folder() {

@@ -4,7 +4,8 @@
 //
 // Each metad follows the schedule for itself, and asks nobody. It goes on from the files that it
 // finds in the folder, if they are of its own history. Else, or where its log has a gap, it begins
-// with a full backup. The folder is touched on another thread only: it may hang, and nobody but the
+// with a full backup. It looks again if its last full backup disappears, as below a disk that is
+// mounted late. The folder is touched on another thread only: it may hang, and nobody but the
 // backup waits then. A metad without a leader, or under METADATA_OLD, writes nothing by the
 // schedule: an old state must not take the place of good backups.
 // single-thread: the metad loop.
@@ -59,6 +60,8 @@ private:
     void note_scheduled(const Stored& file);
     void note_listed(const std::vector<Stored>& files);
     void look_into_folder();
+    void forget_folder();
+    void confirm_folder(Task then);
     void begin(Job job);
     void open_source();
     void write_piece();
@@ -77,6 +80,8 @@ private:
     std::optional<Stored> last_;  // full backup, of either kind of job
     std::vector<Stored> listed_;  // the full ones in the folder of the schedule
     Nanos scheduled_at_ = 0;      // the last full one in the folder of the schedule
+    std::string scheduled_path_;  // of that one
+    Nanos confirmed_at_ = 0;      // that it is still there
     std::optional<Head> chain_;   // the next log goes on from this file
     std::optional<Job> job_;
     std::string trouble_;
