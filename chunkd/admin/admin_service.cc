@@ -86,25 +86,27 @@ void status(Here& here, const ApiRequest&, const ApiDone& done) {
         first_bad.push_back({{"chunk", bad[i].chunk.to_string()}, {"block", bad[i].block}});
     const auto [read, written] = mbps_of(here);
     const store::StoreStats totals = store.stats();
-    done({200,
-          process_json(here.name, here.loop, here.http)
-              .merge({{"role", "chunkd"},
-                      {"is_open", here.is_open},
-                      {"settings", here.settings()},
-                      {"chunks", store.chunk_count()},
-                      {"bad_blocks", bad.size()},
-                      {"first_bad_blocks", first_bad},
-                      {"read_mbps", read},
-                      {"write_mbps", written},
-                      {"io_latency_ms", as_ms(store.disk_p99())},
-                      {"stalling", Json::unless_empty(stalling)},
-                      {"reads", totals.reads},
-                      {"writes", totals.writes},
-                      {"corrupt_blocks", totals.bad_blocks_seen},
-                      {"repaired_blocks", repaired_blocks(here)},
-                      {"log_bytes", totals.log_live_bytes},
-                      {"copied_bytes", here.driver->statistics().filled_blocks * kBlockSize},
-                      {"disks", disks}})});
+    done(
+        {200,
+         process_json(here.name, here.loop, here.http)
+             .merge({{"role", "chunkd"},
+                     {"is_open", here.is_open},
+                     {"key_generation", here.keys ? Json(here.keys->current().generation) : Json()},
+                     {"settings", here.settings()},
+                     {"chunks", store.chunk_count()},
+                     {"bad_blocks", bad.size()},
+                     {"first_bad_blocks", first_bad},
+                     {"read_mbps", read},
+                     {"write_mbps", written},
+                     {"io_latency_ms", as_ms(store.disk_p99())},
+                     {"stalling", Json::unless_empty(stalling)},
+                     {"reads", totals.reads},
+                     {"writes", totals.writes},
+                     {"corrupt_blocks", totals.bad_blocks_seen},
+                     {"repaired_blocks", repaired_blocks(here)},
+                     {"log_bytes", totals.log_live_bytes},
+                     {"copied_bytes", here.driver->statistics().filled_blocks * kBlockSize},
+                     {"disks", disks}})});
 }
 
 void stats(Here& here, const ApiRequest&, const ApiDone& done) {

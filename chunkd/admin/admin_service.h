@@ -9,6 +9,7 @@
 #include "chunkd/store/remains.h"
 #include "common/admin/asker.h"
 #include "common/admin/shutdown_wait.h"
+#include "common/auth/keyrings.h"
 #include "common/env/http_companion.h"
 #include "common/env/request_stats.h"
 
@@ -26,6 +27,7 @@ struct Here {
     bool is_open = false;  // others can reach it without a key
     std::function<replication::Driver*(uint32_t group)> driver_of = {};
     std::function<Json()> settings = [] { return Json(); };
+    const auth::Keyring* keys = nullptr;  // null: authentication is disabled
     // Null until it has registered, and when it stops.
     replication::Driver* driver = nullptr;
     Upkeep* upkeep = nullptr;

@@ -43,6 +43,7 @@ public:
 
     // Until it is set everybody with a true secret is let in.
     std::function<Status(const Hello& caller, const std::string& address)> gatekeeper;
+    std::function<void(const Hello& caller)> on_refusal = [](const Hello&) {};
     std::function<Status(const Tokens&)> save = [](const Tokens&) { return ok_status(); };
     bool optional = false;
 
@@ -57,6 +58,7 @@ public:
     Status retire_below(uint16_t generation);
 
     Status admit(const Hello& caller, const std::string& address) final;
+    void note_refusal(const Hello& caller) final { on_refusal(caller); }
     bool is_optional() const final { return optional; }
 
 private:
@@ -79,6 +81,12 @@ public:
 
     // The ticket for a call of its own, if a chunkd listens there.
     std::function<std::optional<Pass>(const std::string& address, const Hello& own)> own_ticket;
+    // The chunkds whose logins are being refused. The gatekeeper's owner maintains the list.
+    struct Refusal {
+        std::string reason;
+        Nanos at = 0;
+    };
+    std::map<NodeId, Refusal> refused_chunkds;
 
     // Of the current generation, unless another that is held is named. `node` is 0 unless it is for
     // a chunkd. Credential 0 is the metads' own, as administrators.

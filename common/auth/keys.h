@@ -32,6 +32,8 @@ public:
     virtual std::optional<Secret> secret_of(const Hello& caller) = 0;
     // Asked when the proof holds, and again after TLS. The text of a refusal is sent in clear.
     virtual Status admit(const Hello& caller, const std::string& address) = 0;
+    // A caller was refused for its key, or for having none. Its hello may be forged.
+    virtual void note_refusal(const Hello&) {}
     // While a cluster changes over: callers may come in clear, and so do we where no key is taken.
     // Nothing is protected meanwhile, and a detour works only where all three have keys, or none.
     virtual bool is_optional() const = 0;

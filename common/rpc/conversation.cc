@@ -108,14 +108,17 @@ Status Conversation::hear_caller(View hello) {
     } else if (!peer_.login.is_set()) {
         const bool may = !keys || keys->is_optional();
         answer(may ? check_caller() : Status(Errc::acces, describe(peer_) + " has no key"));
+        if (!may) keys->note_refusal(peer_);
     } else if (!keys) {
         answer(Status(Errc::nosys,
                       describe(peer_) + " has a key, but authentication is disabled here"));
     } else if (const auto secret = keys->secret_of(peer_);
                !secret || !auth::is_proven(hello, *secret)) {
         answer(Status(Errc::acces, describe(peer_) + " has a wrong key"));
+        keys->note_refusal(peer_);
     } else if (const Status in = keys->admit(peer_, listening_->caller_address); !in.is_ok()) {
         answer(in, in.text());
+        if (in.code() == Errc::acces) keys->note_refusal(peer_);
     } else if (const auto& begin = listening_->begin_handshake;
                begin && !begin(get_le<uint64_t>(&hello[kHelloProofAt]))) {
         answer(Status(Errc::acces, "a hello of " + describe(peer_) + " is replayed"));

@@ -362,11 +362,11 @@ void reissue_token(Office& at, const ApiRequest& request, const ApiDone& done) {
     const wire::CredentialT* found =
         find_key(at.leader, request.subject, ManagedKeys(at.leader, request).issuer());
     if (!found || at.leader.passes.has_ended(found->id)) return done(no_such_key(request));
-    if (Role{found->role} != Role::client) {
+    if (const Role role{found->role}; role == Role::chunkd || role == Role::join) {
         return done(api_error(400,
                               "bad_request",
-                              "only a client's key can be reissued",
-                              "lumeofs key renew --key FILE"));
+                              "a server's key or join token cannot be reissued",
+                              "lumeofs token create --role chunkd"));
     }
     wire::CredentialT key = *found;
     const bool changes = note_stored(static_cast<uint16_t>(stored), &key);

@@ -10,6 +10,15 @@ namespace {
 
 // A mount believes only the leader that its key has ended, and asks once a beat.
 constexpr Nanos kTimeToHear = 3 * kBeat;
+// A running chunkd tries again at least once a second.
+constexpr Nanos kRefusalRemembered = 10 * kSecond;
+
+// The check at the start sees only the last checkpoint, and the log may retire the key after it.
+Status check_not_retired(ClusterReads& state, const auth::ClusterKeys& keys) {
+    if (check_has_generation(keys, generation_called(state, record::KeyStage::oldest)).is_ok())
+        return {};
+    return Status(Errc::acces, check_key_is_current(state, keys, "the metad's cluster.key").text());
+}
 
 }  // namespace
 
@@ -103,6 +112,28 @@ Status follow_generations(ClusterReads& state, auth::ClusterKeys& keys) {
     return keys.retire_below(generation_called(state, record::KeyStage::oldest));
 }
 
+Status check_has_generation(const auth::ClusterKeys& keys, uint16_t in_use) {
+    if (keys.of(in_use) || keys.current().generation > in_use) return {};
+    return Status(Errc::config,
+                  fmt::format("lacks key generation {}, which the cluster uses: it has generation "
+                              "{}, from before a rotation",
+                              in_use,
+                              keys.current().generation));
+}
+
+Status check_key_is_current(ClusterReads& state,
+                            const auth::ClusterKeys& keys,
+                            const std::string& file) {
+    const Status fits =
+        check_has_generation(keys, generation_called(state, record::KeyStage::current));
+    if (fits.is_ok()) return fits;
+    return Status(Errc::config,
+                  fmt::format("{} {}. Copy it from another metad. If no host has it, see --new-key "
+                              "in BACKUP.md",
+                              file,
+                              fits.text()));
+}
+
 Porter::Porter(Loop& loop,
                ClusterReads& state,
                const Consensus& consensus,
@@ -117,6 +148,8 @@ Porter::Porter(Loop& loop,
     keys_.gatekeeper = [this](const Hello& caller, const auto& from) {
         return admit(caller, from);
     };
+    keys_.on_refusal = [this](const Hello& caller) { note_refusal(caller); };
+    ignore(follow_generations(state_, keys_), "the next tick repeats it, and logs a failure");
     keys_.own_ticket = [this](const auto& to, const Hello& own) { return own_ticket(to, own); };
     timer_.repeat(kBeat / 2, [this] { tick(); });
 }
@@ -124,6 +157,7 @@ Porter::Porter(Loop& loop,
 Porter::~Porter() {
     keys_.gatekeeper = [](const Hello&, const std::string&) { return Status(Errc::shutting_down); };
     keys_.own_ticket = nullptr;
+    keys_.on_refusal = [](const Hello&) {};
 }
 
 Status Porter::check(const Hello& caller) {
@@ -138,20 +172,26 @@ Status Porter::check(const Hello& caller) {
     if (id == auth::kFirstAdmin && state_.credentials().empty()) return {};
     return Status(Errc::acces,
                   fmt::format("unknown key {}. Create one: lumeofs token create. If the metads "
-                              "have lost their disks, restore them instead (BACKUP.md)",
+                              "started on empty disks, mount theirs, or restore them (BACKUP.md)",
                               id));
 }
 
 Status Porter::admit(const Hello& caller, const std::string& address) {
+    if (!trouble_.empty()) LFS_TRY(check_not_retired(state_, keys_));
     const wire::CredentialT* key = state_.credential(caller.login.credential);
     if (Status refusal = check(caller); !refusal.is_ok()) {
         if (key || consensus_.is_ready_leader()) return refusal;
         // The key may be in entries that are not applied here yet.
         const ConsensusStatus log = consensus_.status();
-        if (!log.last || (log.leader && log.applied >= log.last)) return refusal;
+        if (!log.last) {  // a refusal would end a mount that boots together with this host
+            return Status(Errc::not_leader,
+                          "it has no metadata, so it cannot check this key. Is its disk mounted?");
+        }
+        if (log.leader && log.applied >= log.last) return refusal;
         return Status(Errc::not_leader,
                       "it cannot check this key until it has caught up with a leader");
     }
+    if (caller.role == Role::chunkd) keys_.refused_chunkds.erase(caller.node);
     const auto has_caller = [&address](const std::string& text) {
         const std::optional<Network> network = Network::parse(text);
         return network && network->contains(address);
@@ -164,6 +204,29 @@ Status Porter::admit(const Hello& caller, const std::string& address) {
                               host_of(address)));
 }
 
+// Only registered chunkds are noted, which bounds the list.
+void Porter::note_refusal(const Hello& caller) {
+    if (caller.role != Role::chunkd || !state_.node(caller.node)) return;
+    const uint16_t generation = caller.login.generation;
+    const wire::CredentialT* key = state_.credential(caller.login.credential);
+    std::string reason;
+    if (!caller.login.is_set()) {
+        reason = "it has no key";
+    } else if (!key) {
+        reason = fmt::format("the metadata does not know its key {}", caller.login.credential);
+    } else if (const Status force = check(caller); !force.is_ok()) {
+        reason = force.text();
+    } else if (!keys_.of(generation)) {
+        reason = fmt::format("its key has generation {}, and cluster.key has generation {}",
+                             generation,
+                             keys_.current().generation);
+    } else {
+        reason =
+            fmt::format("its key does not derive from generation {} in cluster.key", generation);
+    }
+    keys_.refused_chunkds[caller.node] = {reason, loop_.now()};
+}
+
 std::optional<auth::Pass> Porter::own_ticket(const std::string& address, Hello own) {
     if (own.role == Role::metad) return std::nullopt;
     const auto chunkds = chunkd_keys(state_);
@@ -174,15 +237,19 @@ std::optional<auth::Pass> Porter::own_ticket(const std::string& address, Hello o
 }
 
 void Porter::tick() {
-    const Status followed = follow_generations(state_, keys_);
+    const Status in_force = check_not_retired(state_, keys_);
+    const Status followed = in_force.is_ok() ? follow_generations(state_, keys_) : in_force;
     if (std::exchange(trouble_, std::string(followed.text())) != followed.text() &&
         !followed.is_ok())
         LFS_LOG(error, "the cluster key is not renewed: {}", followed.text());
     renewal_.tick(server_, keys_.current().generation, loop_.now());
+    std::erase_if(keys_.refused_chunkds, [this](const auto& one) {
+        return loop_.now() - one.second.at > kRefusalRemembered;
+    });
     const auto before = std::exchange(refused_since_, {});
     server_.close_if([&](const RpcPeer& peer) {
         const Login& login = peer.hello().login;
-        if (login.is_set() && !keys_.of(login.generation)) return true;
+        if (login.is_set() && (!in_force.is_ok() || !keys_.of(login.generation))) return true;
         if (check(peer.hello()).is_ok()) return false;
         const auto known = before.find(login.credential);
         const Nanos since = known == before.end() ? loop_.now() : known->second;

@@ -33,6 +33,12 @@ bool have_same_origin(ClusterReads& state, uint64_t one, uint64_t other);
 std::map<std::string, auth::ChunkdKey> chunkd_keys(ClusterReads& state);
 uint16_t generation_called(ClusterReads& state, record::KeyStage stage);  // 0: none
 Status follow_generations(ClusterReads& state, auth::ClusterKeys& keys);
+// Errc::config if `keys` predate that generation. The text continues the name of their file.
+Status check_has_generation(const auth::ClusterKeys& keys, uint16_t in_use);
+// A metad with an outdated key would refuse the chunkds, and admit holders of retired keys.
+Status check_key_is_current(ClusterReads& state,
+                            const auth::ClusterKeys& keys,
+                            const std::string& file);
 
 class Porter {
 public:
@@ -49,6 +55,7 @@ public:
 
 private:
     Status admit(const Hello& caller, const std::string& address);
+    void note_refusal(const Hello& caller);
     std::optional<auth::Pass> own_ticket(const std::string& address, Hello own);
     void tick();
 

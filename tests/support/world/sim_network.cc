@@ -378,9 +378,12 @@ Status SimNetwork::let_in(ProcessId listener,
     if (!keys.contains(listener)) return ok_status();
     auth::Keys& ring = *keys.at(listener);
     if (!pass || ring.secret_of(caller) != pass->secret || own.role != pass->role ||
-        (pass->node && pass->node != own.node))
+        (pass->node && pass->node != own.node)) {
+        ring.note_refusal(caller);
         return Status(Errc::acces, "it does not know our key");
+    }
     const Status admitted = ring.admit(caller, from);
+    if (admitted.code() == Errc::acces) ring.note_refusal(caller);
     return admitted.is_ok() ? admitted : Status(Errc::acces, admitted.text());
 }
 
