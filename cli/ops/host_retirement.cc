@@ -36,6 +36,7 @@ public:
     Status run();
     Json result(const std::string& message) const;
     std::string command() const;
+    const std::string& key_advice() const { return key_advice_; }  // "": the key is unchanged
     ApiAnswer error_for(const Status& why) const { return failure_.value_or(api_error(why)); }
 
 private:
@@ -59,6 +60,7 @@ private:
     bool has_volumes_ = false;
     HostPlan plan_;
     std::optional<ApiAnswer> failure_;
+    std::string key_advice_;
 };
 
 // Reads the key file again, and avoids the metads of the retired host.
@@ -249,8 +251,10 @@ Status HostRetirement::remove_metads() {
 
 Status HostRetirement::replace_cluster_key() {
     LFS_ASSIGN(Json keys, ask("GET /keys", {}, true));
-    if (!plan_.metads.empty() || plan_.held_generation >= keys["current"].number())
-        LFS_TRY(ask("POST /keys/rotate"));
+    if (!plan_.metads.empty() || plan_.held_generation >= keys["current"].number()) {
+        LFS_ASSIGN(keys, ask("POST /keys/rotate"));
+    }
+    key_advice_ = save_key_advice(keys);
     if (const auto& own = call().key(); own && own->id != 0) {
         const ApiAnswer renewed = renew_key_file(call());
         if (!renewed.is_ok()) return Status(Errc::io, renewed.error_text());
@@ -321,12 +325,15 @@ int retire_host(Call& call) {
         if (std::tolower(std::getchar()) != 'y') return kExitTrouble;
     }
     status = retirement.run();
-    if (status.is_ok())
-        return call.tell(
-            {200,
-             retirement.result(plan["host"].text() + " is retired: stop and disable its services")},
-            message_text);
+    const std::string& advice = retirement.key_advice();
+    if (status.is_ok()) {
+        const std::string message = plan["host"].text() +
+                                    " is retired: stop and disable its services" +
+                                    (advice.empty() ? "" : ". Then " + advice);
+        return call.tell({200, retirement.result(message)}, message_text);
+    }
     const int exit_status = call.complain(retirement.error_for(status));
+    if (!advice.empty()) fmt::print(stderr, "   {}\n", advice);
     fmt::print(stderr, "   to continue afterwards: {}\n", printable(retirement.command()));
     return exit_status;
 }

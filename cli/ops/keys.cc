@@ -30,7 +30,11 @@ std::string generations_text(const Json& keys) {
                        former["id"].text(),
                        former["generation"].text());
     }
-    if (oldest == current) return text;
+    if (oldest == current) {
+        for (const Json& who : keys["behind"].items())
+            text += format("   not known to have it: {}\n", printable(who.text()));
+        return text;
+    }
     text += format("generations from {} on remain valid until `lumeofs key retire`\n", oldest);
     for (const Json& who : keys["behind"].items())
         text += format("   not renewed yet: {}\n", printable(who.text()));
@@ -171,12 +175,23 @@ int revoke_token(Call& call) {
     });
 }
 
+std::string save_key_advice(const Json& keys) {
+    return format(
+        "save a metad's cluster.key again: a restore needs generation {}, which backups do not "
+        "contain",
+        keys["current"].number());
+}
+
 int show_keys(Call& call) { return call.tell("GET /keys", generations_text); }
 
 int rotate_key(Call& call) {
-    ApiAnswer answer = call.ask("POST /keys/rotate");
-    if (answer.is_ok() && call.key() && call.key()->id != 0) answer = renew_key_file(call);
-    return call.tell(answer.is_ok() ? call.ask("GET /keys") : answer, generations_text);
+    const ApiAnswer rotated = call.ask("POST /keys/rotate");
+    if (!rotated.is_ok()) return call.tell(rotated, generations_text);
+    const ApiAnswer renewed = call.key() && call.key()->id != 0 ? renew_key_file(call) : rotated;
+    const int status =
+        call.tell(renewed.is_ok() ? call.ask("GET /keys") : renewed, generations_text);
+    if (!call.as_json()) fmt::print("{}\n", save_key_advice(rotated.json));
+    return status;
 }
 
 int renew_key(Call& call) { return call.tell(renew_key_file(call), message_text); }
@@ -200,7 +215,9 @@ int retire_keys(Call& call) {
     }
     return call.tell("POST /keys/retire", [](const Json& keys) {
         return generations_text(keys) +
-               copies_text(keys, "Any other copy is now invalid: replace it with the renewed one");
+               copies_text(keys, "Any other copy is now invalid: replace it with the renewed one") +
+               "save a metad's cluster.key again: an earlier copy contains the retired "
+               "generations\n";
     });
 }
 

@@ -60,6 +60,7 @@ Run list_mirrors, show_mirror, create_mirror, switch_mirror, promote_mirror, lis
     list_conflicts, rejoin_mirror, delete_mirror;
 // keys.cc: who may come in
 ApiAnswer renew_key_file(Call& call);
+std::string save_key_advice(const Json& keys);  // after a rotation; `keys` as of GET /keys
 Run reissue_token;
 Run extend_token, replace_token, print_token, create_token, list_tokens, revoke_token, show_keys,
     rotate_key, renew_key, retire_keys, show_audit;
