@@ -150,6 +150,7 @@ int run_metad_tool(const Call& call, const char* command, const std::vector<std:
     words.insert(words.end(), more.begin(), more.end());
     if (!call["until"].is_null()) words.insert(words.end(), {"--until", call["until"].text()});
     if (call["lost"].flag()) words.emplace_back("--lost");
+    if (call["new_key"].flag()) words.emplace_back("--new-key");
     std::vector<char*> arguments;
     for (std::string& word : words) arguments.push_back(word.data());
     arguments.push_back(nullptr);

@@ -197,13 +197,14 @@ void learn(Credentials* known, const wire::CredentialT& key) {
     if (!is_new && rank(key) > rank(row->second)) row->second = key;
 }
 
-Status learn_from_log(FileSystem& fs, const Stored& log, Credentials* known) {
+Status learn_from_log(FileSystem& fs, const Stored& log, LaterKeys* known) {
     return each_command(fs, log, [known](uint64_t, View bytes) {
         const auto command = decoded(bytes);
+        if (command) known->learn(records_saved_by(command->op));
         const auto* change = command ? command->op.AsApplyCredentials() : nullptr;
         for (size_t i = 0; change && i < change->rows.size(); ++i) {
             if (const auto key = wire::decode<wire::Credential>(change->rows[i]->bytes))
-                learn(known, *key);
+                learn(&known->rows, *key);
         }
         return Status();
     });
@@ -328,6 +329,26 @@ Result<Image> image_of_data_dir(FileSystem& fs,
     return image;
 }
 
+uint16_t LaterKeys::generation(record::KeyStage stage) const {
+    return generations.contains(stage) ? generations.at(stage) : uint16_t{0};
+}
+
+void LaterKeys::raise(record::KeyStage stage, uint16_t number) {
+    generations[stage] = std::max(generation(stage), number);
+}
+
+void LaterKeys::learn(const Records& records) {
+    using record::KeyStage;
+    for (const KeyStage stage : {KeyStage::newest, KeyStage::current, KeyStage::oldest}) {
+        const auto stored = record::KeyGeneration::load(records, stage);
+        raise(stage, stored ? stored->generation : uint16_t{1});
+    }
+    for (const record::FormerMetad& one : record::FormerMetad::load_all(records)) {
+        uint16_t& held = former_metads[{one.node, one.host}];
+        held = std::max(held, one.generation);
+    }
+}
+
 LaterKeys later_keys(FileSystem& fs,
                      const Image& image,
                      const std::string& data_dir,
@@ -335,6 +356,7 @@ LaterKeys later_keys(FileSystem& fs,
     const ClusterRow cluster = image.state->cluster();
     const Credentials had = image.state->credentials();
     LaterKeys later{had, image.as_of};
+    later.learn(image.state->records());
     const auto learn_all = [&](const Result<Image>& other) {
         if (!other || other->state->cluster().cluster_id_low != cluster.cluster_id_low) return;
         // Metads that were started on empty disks have founded a cluster of the same id.
@@ -344,6 +366,7 @@ LaterKeys later_keys(FileSystem& fs,
         };
         if (!had.empty() && std::ranges::none_of(had, is_known)) return;
         for (const auto& [id, key] : other->state->credentials()) learn(&later.rows, key);
+        later.learn(other->state->records());
         later.as_of = std::max(later.as_of, other->as_of);
     };
     const auto files = backup::list_folder(fs, parent_dir(image.origin));
@@ -356,11 +379,11 @@ LaterKeys later_keys(FileSystem& fs,
             const Result<Image> newest = image_of_backup(fs, one.path, {}, scratch);
             learn_all(newest);
             if (newest) break;
-        } else if (learn_from_log(fs, one, &later.rows).is_ok()) {
+        } else if (learn_from_log(fs, one, &later).is_ok()) {
             later.as_of = std::max(later.as_of, one.head.taken_at);
         }
     }
-    learn_all(image_of_data_dir(fs, data_dir, scratch));
+    if (!data_dir.empty()) learn_all(image_of_data_dir(fs, data_dir, scratch));
     for (const auto& [id, old] : had) {
         const wire::CredentialT& now = later.rows[id];
         if (now.version == old.version && now.revoked_ns == old.revoked_ns) later.rows.erase(id);

@@ -9,6 +9,7 @@
 
 #include "common/backup/folder.h"
 #include "common/wire/codec.h"
+#include "metad/namespace/records/cluster.h"
 #include "metad/namespace/state_machine.h"
 #include "metad/raft/types.h"
 
@@ -55,10 +56,18 @@ Result<Image> image_of_data_dir(FileSystem& fs, const std::string& dir, const st
 
 // Keys never go back in time: the newest row of each one that the backups beside `image.origin` or
 // this data_dir know, if `image` has an older one. `as_of` says up to when they were known.
+// The generations of the cluster key are likewise the highest that any of them records.
 struct LaterKeys {
-    Credentials rows;
+    Credentials rows = {};
     Nanos as_of = 0;
+    std::map<record::KeyStage, uint16_t> generations = {};
+    std::map<std::pair<NodeId, std::string>, uint16_t> former_metads = {};  // by ID and host
+
+    uint16_t generation(record::KeyStage stage) const;  // 0: unknown
+    void raise(record::KeyStage stage, uint16_t number);
+    void learn(const Records& records);
 };
+// `data_dir` may be empty.
 LaterKeys later_keys(FileSystem& fs,
                      const Image& image,
                      const std::string& data_dir,

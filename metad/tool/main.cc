@@ -4,7 +4,6 @@
 #include <cstdlib>
 #include <fstream>
 
-#include "common/auth/key_file.h"
 #include "common/base/cluster_id.h"
 #include "common/base/quantities.h"
 #include "common/base/version.h"
@@ -14,6 +13,7 @@
 #include "common/env/daemon.h"
 #include "common/env/posix_file_system.h"
 #include "metad/config.h"
+#include "metad/tool/cluster_key.h"
 #include "metad/tool/refound.h"
 #include "metad/tool/trees.h"
 
@@ -46,10 +46,12 @@ Result<std::unique_ptr<HeldDataDir>> hold_used(const std::string& dir) {
     return HeldDataDir::take(fs, dir);
 }
 
-Result<Image> open_source(const Given& given, std::string scratch = "") {
+std::string temporary_scratch() {
     const char* temporary = std::getenv("TMPDIR");
-    if (scratch.empty())
-        scratch = fmt::format("{}/lumeofs-metadata-", temporary ? temporary : "/var/tmp");
+    return fmt::format("{}/lumeofs-metadata-", temporary ? temporary : "/var/tmp");
+}
+
+Result<Image> open_source(const Given& given, const std::string& scratch = temporary_scratch()) {
     if (!fs.list(given.source + "/raft"))
         return image_of_backup(fs, given.source, given.until, scratch);
     if (given.until) return Status(Errc::inval, "--until is for backups, not for a data_dir");
@@ -81,6 +83,13 @@ Status check(const Given& given) {
     LFS_TRY(image.state->digest());
     for (const std::string& sentence : broken) fmt::print("broken: {}\n", sentence);
     if (!broken.empty()) return Status(Errc::corrupt, "the tables contradict each other");
+    if (given.options.has("--key")) {
+        if (image.state->group() != 0)
+            return Status(Errc::inval, "--key applies only to the backup of volume `default`");
+        LaterKeys keys = later_keys(fs, image, "", temporary_scratch());
+        LFS_TRY(check_key_file(given["--key"], image, &keys));
+        fmt::print("{} has the key generation that a restore needs\n", given["--key"]);
+    }
     fmt::print("all pages and tables are good\n");
     return {};
 }
@@ -122,15 +131,76 @@ Status extract(const Given& given) {
     return extract_tree(image, remains, given["--path"], given["--to"]);
 }
 
-Status check_key_fits(const MetadConfig& config, const Image& image) {
-    const char* const help = "; backups contain no key: restore the original cluster.key";
-    const auto tokens = auth::read_key_file(config.auth.key_file, {Role::metad});
-    if (!tokens) return Status(Errc::config, std::string(tokens.status().text()) + help);
-    const ClusterRow own = image.state->cluster();
-    if (tokens->front().cluster_id_high == own.cluster_id_high &&
-        tokens->front().cluster_id_low == own.cluster_id_low)
-        return {};
-    return Status(Errc::config, config.auth.key_file + " belongs to another cluster" + help);
+// The key that restored metads will use, and what the administrator must know about it.
+struct KeyPlan {
+    LaterKeys keys = {};
+    std::optional<auth::Token> new_key = {};
+    std::string remark = {};
+};
+
+// Changes nothing. A further volume has no record of keys, so only its cluster is compared.
+Result<KeyPlan> plan_keys(const Given& given,
+                          const std::vector<MetadConfig>& configs,
+                          const Image& image,
+                          const std::string& scratch) {
+    const bool is_volume = image.state->group() != 0;
+    std::vector<std::string> files;
+    for (const MetadConfig& config : configs) {
+        if (!config.auth.key_file.empty()) files.push_back(config.auth.key_file);
+    }
+    KeyPlan plan;
+    if (!is_volume && !files.empty())
+        plan.keys = later_keys(fs, image, configs[0].data_dir, scratch);
+    if (given.options.has("--new-key")) {
+        if (is_volume)
+            return Status(Errc::inval, "--new-key applies only to the backup of volume `default`");
+        if (files.size() != configs.size())
+            return Status(Errc::inval, "--new-key needs a configuration with authentication");
+        LFS_ASSIGN(plan.new_key, plan_new_key(fs, files, image, &plan.keys));
+        return plan;
+    }
+    auth::Tokens tokens;
+    for (const std::string& file : files) {
+        LFS_ASSIGN(const auth::Tokens own, check_key_file(file, image, &plan.keys));
+        if (tokens.empty()) tokens = own;
+    }
+    if (is_volume) return plan;
+    LFS_ASSIGN(plan.remark,
+               confirm_with_chunkds(configs[0].auth.key_file, tokens, image, &plan.keys));
+    return plan;
+}
+
+// This follows the restore of the metadata: until it is done, the metad refuses to start.
+Status finish_keys(const KeyPlan& plan,
+                   const std::vector<MetadConfig>& configs,
+                   const std::vector<std::unique_ptr<HeldDataDir>>& held) {
+    fmt::print("{}", plan.remark);
+    std::set<std::string> written;
+    for (size_t i = 0; plan.new_key && i < configs.size(); ++i) {
+        const std::string& file = configs[i].auth.key_file;
+        if (!written.insert(file).second) continue;
+        LFS_ASSIGN(const std::string aside, install_key(fs, file, *plan.new_key));
+        held[i]->hand_over(file);
+        if (!aside.empty()) fmt::print("the old key is in {}\n", aside);
+        fmt::print(
+            "{} has the new generation {}: save it, and copy it to the other metad hosts before "
+            "you start them\n",
+            file,
+            plan.new_key->generation);
+    }
+    if (plan.new_key)
+        fmt::print("every other key is now invalid: give each host a new one (BACKUP.md)\n");
+    if (plan.keys.as_of == 0) return {};
+    fmt::print("keys are as of {}: revoke again any that was revoked later (lumeofs token list)\n",
+               date_text(plan.keys.as_of));
+    const uint16_t oldest = plan.keys.generation(record::KeyStage::oldest);
+    if (oldest < plan.keys.generation(record::KeyStage::current)) {
+        fmt::print(
+            "key generations from {} on are valid: if they were retired later, run `lumeofs key "
+            "retire` again\n",
+            oldest);
+    }
+    return {};
 }
 
 void tell_next(const std::string& name, const char* others) {
@@ -209,30 +279,19 @@ Status restore(const Given& given) {
     image.others.clear();
     tell_of_mirror(image);
     image.member = {config.node_id, {}, config.listen_address()};
-    if (image.state->group() != 0) {
-        if (!config.auth.key_file.empty()) LFS_TRY(check_key_fits(config, image));
-        return restore_volume(std::move(image), held);
-    }
+    LFS_ASSIGN(const KeyPlan plan, plan_keys(given, configs, image, held[0]->scratch()));
+    if (image.state->group() != 0) return restore_volume(std::move(image), held);
     image.others = others;
-    LaterKeys keys;
-    if (!config.auth.key_file.empty()) {
-        LFS_TRY(check_key_fits(config, image));
-        keys = later_keys(fs, image, config.data_dir, held[0]->scratch());
-    }
     describe(image);
     const Nanos restored_time = image.as_of;
-    LFS_ASSIGN(const std::string aside, held[0]->refound(std::move(image), keys.rows));
+    LFS_ASSIGN(const std::string aside, held[0]->refound(std::move(image), plan.keys));
     fmt::print("restored into {}\n", config.data_dir);
     tell_aside(aside);
     for (size_t i = 1; i < held.size(); ++i) {
         LFS_ASSIGN(const std::string other, held[i]->set_aside());
         tell_aside(other);
     }
-    if (keys.as_of != 0) {
-        fmt::print(
-            "keys are as of {}: revoke again any that was revoked later (lumeofs token list)\n",
-            date_text(keys.as_of));
-    }
+    LFS_TRY(finish_keys(plan, configs, held));
     fmt::print("export rules are as of {}: repeat any later change (lumeofs export list)\n",
                date_text(restored_time));
     for (const raft::Member& one : others)
@@ -296,7 +355,9 @@ std::vector<Command> commands() {
     const CommandOption until{"--until=WHEN", "Replay the log of a backup up to this time, or end"};
     const CommandOption path{"--path=PATH", "A path in the file system"};
     return {
-        {{"check", "Verify the metadata; exit with status 0 if it is intact", {source, until}},
+        {{"check",
+          "Verify the metadata; exit with status 0 if it is intact",
+          {source, until, {"--key=FILE", "Also verify that this cluster.key can restore it"}}},
          check},
         {{"digest", "Print a checksum of all rows, to compare replicas", {source, until}}, digest},
         {{"dump", "List inode, mode, owner, group, size, mtime and path", {source, until, path}},
@@ -315,7 +376,8 @@ std::vector<Command> commands() {
           {source,
            until,
            {"--config=FILE", "Configuration of a metadata server; may be repeated"},
-           {"--lost", "Confirm that unreachable metadata servers are lost"}}},
+           {"--lost", "Confirm that unreachable metadata servers are lost"},
+           {"--new-key", "Replace a lost cluster key; every host then needs a new key"}}},
          restore},
         {{"set-aside",
           "Move the metadata to DATA_DIR/before-restore",

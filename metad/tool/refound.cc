@@ -27,7 +27,7 @@ constexpr std::string_view kMovedOut = " complete";
 
 raft::Uuid new_uuid() { return {system_random(), system_random() | 1}; }
 
-Status order_adoption(Image& image, const Credentials& keys) {
+Status order_adoption(Image& image, const LaterKeys& keys) {
     const Nanos now = wall_time();
     const uint64_t reign = system_random() | 1;
     uint64_t generation = image.state->cluster().generation;
@@ -49,7 +49,18 @@ Status order_adoption(Image& image, const Credentials& keys) {
     LFS_TRY(apply(record::Adoption{generation}.save()));
     LFS_TRY(apply(record::RestorePoint{image.as_of}.save()));
     for (const raft::Member& one : image.lost) LFS_TRY(apply(record::RetiredMetad{one.id}.save()));
-    for (auto [id, key] : keys) {
+    LaterKeys restored;
+    restored.learn(records);
+    for (const auto& [stage, number] : keys.generations) {
+        if (number > restored.generation(stage))
+            LFS_TRY(apply(record::KeyGeneration{stage, number}.save()));
+    }
+    for (const auto& [metad, number] : keys.former_metads) {
+        if (number > restored.former_metads[metad] &&
+            image.state->format().has(Feature::retired_metad_keys))
+            LFS_TRY(apply(record::FormerMetad{metad.first, metad.second, number}.save()));
+    }
+    for (auto [id, key] : keys.rows) {
         const wire::CredentialT* old = image.state->credential(id);
         key.version = (old ? old->version : 0) + 1;
         wire::ApplyCredentialsT change;
@@ -152,20 +163,22 @@ Result<std::unique_ptr<HeldDataDir>> HeldDataDir::take(FileSystem& fs, const std
     return held;
 }
 
+void HeldDataDir::hand_over(const std::string& path) const {
+    if (geteuid() == 0 && uid_ != 0 && lchown(path.c_str(), uid_, gid_) != 0)
+        std::perror(path.c_str());
+}
+
 HeldDataDir::~HeldDataDir() {
     if (geteuid() != 0 || uid_ == 0 || !lock_) return;
-    const auto give = [this](const std::string& path) {
-        if (lchown(path.c_str(), uid_, gid_) != 0) std::perror(path.c_str());
-    };
-    give(dir_);
+    hand_over(dir_);
     for (const char* part : {"/raft", "/state", "/volumes"}) {
         std::error_code error;
         if (!std::filesystem::is_directory(std::filesystem::symlink_status(dir_ + part, error)))
             continue;
-        give(dir_ + part);
+        hand_over(dir_ + part);
         for (std::filesystem::recursive_directory_iterator at(dir_ + part, error), end; at != end;
              at.increment(error)) {
-            give(at->path());
+            hand_over(at->path());
         }
     }
 }
@@ -176,7 +189,7 @@ Result<std::unique_ptr<HeldDataDir>> HeldDataDir::volume(uint32_t group) {
 
 Result<std::string> HeldDataDir::set_aside() { return exchange(""); }
 
-Result<std::string> HeldDataDir::refound(Image image, const Credentials& keys) {
+Result<std::string> HeldDataDir::refound(Image image, const LaterKeys& keys) {
     LFS_TRY(order_adoption(image, keys));
     LFS_TRY(write_raft(fs_, image));
     image.state.reset();

@@ -28,7 +28,9 @@ public:
     // Both give the folder that has the old metadata now; "" if there was none.
     Result<std::string> set_aside();
     // Requires: `image` lies at scratch().
-    Result<std::string> refound(Image image, const Credentials& keys);
+    Result<std::string> refound(Image image, const LaterKeys& keys);
+    // Gives a file that root has written to the owner of the data_dir.
+    void hand_over(const std::string& path) const;
 
 private:
     HeldDataDir(FileSystem& fs, std::string dir) : fs_(fs), dir_(std::move(dir)) {}

@@ -1,9 +1,10 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# usage: dr_drill.sh [BACKUP]
+# usage: dr_drill.sh [BACKUP [KEY]]
 # A disaster on a cluster of its own, on loopback: load, backup, all metads wiped, restore, and each
 # file that is older than the backup compared. Your cluster is not touched. A BACKUP of yours is
-# unpacked and checked, too. The report goes to $REPORT. It uses ports from $BASE_PORT on.
+# unpacked and checked, too, and so is KEY, your saved copy of cluster.key.
+# The report goes to $REPORT. It uses ports from $BASE_PORT on.
 set -eu
 here=$(dirname "$(readlink -f "$0")")
 report=${REPORT:-dr_report.txt}
@@ -46,8 +47,9 @@ write_files() {
 : >"$report"
 say "drill of $(date -u +%Y-%m-%dT%H:%M:%SZ)"
 if [ $# != 0 ]; then
-    checked=$(lumeofs-metad-tool check "$1" 2>&1) || { say "FAILED: $checked"; exit 1; }
+    checked=$(lumeofs-metad-tool check "$1" ${2:+--key "$2"} 2>&1) || { say "FAILED: $checked"; exit 1; }
     say "$checked"
+    [ $# -gt 1 ] || say "not checked: the saved cluster.key. Name it after the backup"
 fi
 lumeofs dev up --dir "$cluster" --base-port "${BASE_PORT:-23000}" --secure >/dev/null
 : >"$work/written"

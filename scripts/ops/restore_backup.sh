@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# usage: restore_backup.sh [--all-volumes] BACKUP [--until WHEN] [--config FILE]
+# usage: restore_backup.sh [--all-volumes] BACKUP [--until WHEN] [--config FILE] [--new-key]
 # Brings the metadata back into the metad of this host. All metads must be stopped.
 # Further volumes may be intact, so they are rolled back only with --all-volumes.
 set -eu
@@ -9,6 +9,11 @@ all=false
 lumeofs backup restore "$@"
 dir=$1
 shift
+# The new key is written once, with the default volume.
+for word; do
+    shift
+    [ "$word" = --new-key ] || set -- "$@" "$word"
+done
 [ -d "$dir" ] || dir=$(dirname -- "$dir")
 status=0
 for volume in "$dir"/group-*; do

@@ -27,6 +27,17 @@ wire::CommandOpUnion RecordChange::command() const {
     return op;
 }
 
+Records records_saved_by(const wire::CommandOpUnion& op) {
+    const wire::ApplyDirectiveT* saved = op.AsApplyDirective();
+    if (saved == nullptr || saved->withdraw) return {};
+    const DirectiveRow row{.kind = saved->kind,
+                           .node = NodeId{saved->node},
+                           .word = saved->word,
+                           .until = saved->until_ns,
+                           .amount = saved->amount};
+    return Records(std::vector{row});
+}
+
 const std::vector<DirectiveRow>& all_rows(const Records& records) { return records.rows_; }
 
 namespace record {

@@ -32,6 +32,9 @@ private:
     std::vector<DirectiveRow> rows_;
 };
 
+// The one record that this command saves; none for any other command.
+Records records_saved_by(const wire::CommandOpUnion& op);
+
 // The saving or erasure of one record. It takes effect when its command is applied.
 class [[nodiscard]] RecordChange {
 public:
