@@ -120,7 +120,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
              quotas_,
              lost_locks,
              options_.clone_min),
-      holes(loop_, meta_, chunks_, inodes_, flusher_, attributes) {
+      holes(loop_, meta_, chunks_, inodes_, flusher_, pages, attributes) {
     known_names_.log().on_replay([this] { forget_names(); });
 }
 
@@ -268,7 +268,10 @@ void Mount::remember_paths() {
 }
 
 void Mount::sync_all(const Caller& caller, StatusDone done) {
-    flush_all([this, caller, done = std::move(done)] { changes.sync(caller, {}, done); });
+    pages.collect_all_stores([this, caller, done = std::move(done)](const Status& stores) {
+        const StatusDone synced = [=](const Status& rest) { done(rest.is_ok() ? stores : rest); };
+        flush_all([=, this] { changes.sync(caller, {}, synced); });
+    });
 }
 
 void Mount::flush_all(const Task& done) { flusher_.flush_each(Inodes::Table(inodes_.all()), done); }

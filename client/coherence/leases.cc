@@ -282,7 +282,9 @@ void Leases::after_turn(const wire::RecallT& recall, const Task& obey) {
 }
 
 bool Leases::may_show(const Inode& inode) const {
-    if (!inode.dirty() || inode.exclusive) return false;
+    const bool differs = inode.dirty() || (inode.may_store() && inode.held &&
+                                           inode.shown().allocated != inode.held->attr.allocated);
+    if (!differs || inode.exclusive) return false;
     if (!inode.lease.partial()) return knows_attr(inode);
     return inode.lease.may_write() && meta_.lease_valid() && inode.held->gathered == SetAttrs{};
 }

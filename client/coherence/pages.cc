@@ -45,6 +45,21 @@ std::vector<DataRange> take_refilled(KernelPages& pages, DataRange within, int32
     return found;
 }
 
+// Runs `done` when the result is called for the `count`th time.
+Task after_calls(size_t count, const Task& done) {
+    return [left = std::make_shared<size_t>(count), done] {
+        if (--*left == 0) done();
+    };
+}
+
+// Runs `done` once no write-back is unanswered, and `make_room` before each wait.
+void await_write_backs(const InodePtr& inode, const Task& make_room, const Task& done) {
+    auto& unanswered = inode->pages.write_backs;
+    if (!unanswered.empty()) make_room();
+    if (unanswered.empty()) return done();
+    unanswered.begin()->second.push_back([=] { await_write_backs(inode, make_room, done); });
+}
+
 }  // namespace
 
 // --- getting them
@@ -287,15 +302,50 @@ void Pages::on_recall(const wire::RecallT& recall, const Task& overtaken) {
 
 void Pages::collect_stores(InodeId ino, const Task& done) {
     const InodePtr inode = inodes_.find(ino);
-    inode && inode->may_store() ? take_back(inode, done) : done();
+    if (!inode || inode->pending_stores_end() == 0) return done();
+    if (inode->has_pages_alone()) return take_back(inode, done);
+    const Task answered = after_calls(inode->pages.write_backs.size() + 1, done);
+    for (auto& [number, waiters] : inode->pages.write_backs) waiters.push_back(answered);
+    answered();
+}
+
+void Pages::collect_all_stores(const StatusDone& done) {
+    std::vector<InodeId> files;
+    for (const auto& [ino, inode] : inodes_.all()) {
+        if (inode->pending_stores_end() > 0) files.push_back(ino);
+    }
+    const Task collected =
+        after_calls(files.size() + 1, [this, done, failed = failed_write_backs_] {
+            done(failed == failed_write_backs_
+                     ? Status()
+                     : Status(Errc::io, "stores into a mapping were lost"));
+        });
+    for (const InodeId ino : files) collect_stores(ino, collected);
+    collected();
+}
+
+Done<uint64_t> Pages::track_write_back(const InodePtr& inode, Done<uint64_t> done) {
+    const uint64_t number = ++last_number_;
+    inode->pages.has_stores = true;
+    inode->pages.write_backs.try_emplace(number);
+    return [this, inode, number, done = std::move(done)](const Result<uint64_t>& written) {
+        if (!written) ++failed_write_backs_;
+        const auto entry = inode->pages.write_backs.extract(number);
+        done(written);
+        for (const Task& waiter : entry.mapped()) waiter();
+    };
+}
+
+bool Pages::may_be_mapped(InodeId ino) const {
+    const InodePtr inode = inodes_.find(ino);
+    return inode && inode->opens.mappers > 0;
 }
 
 // A flag of chattr(1) would refuse earlier stores, and they would replace an mtime. The kernel
 // writes no page back during a truncation.
 void Pages::before_setattr(InodeId ino, const SetAttrs& attrs, const Task& done) {
     const InodePtr inode = inodes_.find(ino);
-    const bool sets_time = attrs.mtime && !attrs.size && inode && inode->pages.valid_end > 0 &&
-                           !planted_bug("client.store_after_utimes");
+    const bool sets_time = attrs.mtime && !attrs.size && !planted_bug("client.store_after_utimes");
     if (attrs.size && inode) end_batch(inode);
     if (attrs.flags || sets_time) return collect_stores(ino, done);
     done();
@@ -422,7 +472,7 @@ void Pages::sweep(const InodePtr& inode, Nanos patience) {
     inode->pages.refilled.clear();
     const auto state = std::make_shared<Sweep>();
     watch(inode, state, patience);
-    forget_(inode->ino, all_but_held(inode->pages), [=, this] {
+    const Task swept = [=, this] {
         loop_.cancel(state->timer);
         if (state->spoiled) return close(inode, std::min(2 * patience, kReadPatience));
         inode->pages.lease = Under::none;
@@ -439,6 +489,12 @@ void Pages::sweep(const InodePtr& inode, Nanos patience) {
         --inode->opens.pending;
         leases_.advance(inode);
         advance(inode);
+    };
+    // Older kernels, 6.1 among them, drop a page without waiting for its write-back. That may be
+    // waiting for the buffer which the batch holds.
+    forget_(inode->ino, all_but_held(inode->pages), [=, this] {
+        await_write_backs(
+            inode, [=, this] { end_batch(inode); }, swept);
     });
 }
 

@@ -80,9 +80,15 @@ public:
     // A handle was opened. `go` is told whether pages from before may stay.
     void opened(const InodePtr& inode, bool still_right, const std::function<void(bool)>& go);
 
-    // The stores of programs so far come here as writes.
+    // The stores of programs so far come here as writes. The caller may hold the kernel's lock of
+    // the inode, but no page lock, and must not be a truncation.
     void collect_stores(InodeId ino, const Task& done);
+    void collect_all_stores(const StatusDone& done);  // fails if a page was refused meanwhile
     void before_setattr(InodeId ino, const SetAttrs& attrs, const Task& done);
+    // The kernel writes a page back. Its answer goes through the result.
+    Done<uint64_t> track_write_back(const InodePtr& inode, Done<uint64_t> done);
+    // A handle could map it for writing. Without has_kernel(), nothing more is known.
+    bool may_be_mapped(InodeId ino) const;
     // Before a write lock ends. Other mounts that have the file open count on its stores as on
     // shared memory, also if this one dies.
     void write_back(const InodePtr& inode, const Task& done);
@@ -143,8 +149,9 @@ private:
     ForgetPages forget_, drop_;
     RaiseSize raise_;
     uint64_t page_bytes_ = kBlockSize;
-    uint64_t last_number_ = 0;  // of reads, and of writes that pass
+    uint64_t last_number_ = 0;  // of reads, write-backs and writes that pass
     uint64_t read_lease_ends_ = 0;
+    uint64_t failed_write_backs_ = 0;
     bool holds_reads_ = false;
     std::set<const Inode*> stale_;  // until their sweeps end
     std::vector<Task> wait_for_fresh_;

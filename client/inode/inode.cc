@@ -96,13 +96,15 @@ void Inode::wake_readers() {
 }
 
 Attr Inode::overlaid(Attr attr) const {
-    if (!held || !dirty()) return attr;
-    const Attr theirs = attr;
-    held->lay_over(unwritten.untold_bytes(), &attr);
-    if (lease.partial()) {
-        attr.size = std::max(attr.size, theirs.size);
-        attr.mtime = std::max(attr.mtime, theirs.mtime);
+    if (held && dirty()) {
+        const Attr theirs = attr;
+        held->lay_over(unwritten.untold_bytes(), &attr);
+        if (lease.partial()) {
+            attr.size = std::max(attr.size, theirs.size);
+            attr.mtime = std::max(attr.mtime, theirs.mtime);
+        }
     }
+    if (pending_stores_end() > 0) show_at_least_one_block(&attr);
     return attr;
 }
 

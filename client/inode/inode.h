@@ -6,6 +6,7 @@
 // The states of the lease and who may change them stand in lease.h. Pure; single-thread: the loop.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <list>
 #include <map>
@@ -118,6 +119,7 @@ struct KernelPages {
     uint64_t void_grants = 0;
     std::map<uint64_t, Task> reading;  // each can be begun anew
     std::map<uint64_t, Passing> passing;
+    std::map<uint64_t, std::vector<Task>> write_backs;  // unanswered, and the waiters of each
     std::vector<Refill> refilled;  // since the last sweep or write through them
     std::vector<Request> held;
     std::vector<Task> gone;      // wait until the kernel has none
@@ -185,6 +187,12 @@ struct Inode {
     bool has_pages_alone() const { return pages.lease == KernelPages::Lease::alone; }
     // Programs may store into them, and nobody is told.
     bool may_store() const { return has_pages_alone() && lease.writes() && opens.mappers > 0; }
+    // Below this offset, there may be stores into a mapping that have not become writes here yet.
+    // That outlasts may_store() while a lost lease is taken again, and after a restart.
+    uint64_t pending_stores_end() const {
+        if (!pages.write_backs.empty()) return kFileSizeLimit;
+        return has_pages_alone() && opens.mappers > 0 ? pages.valid_end : 0;
+    }
     LeaseStep next_step() const {
         const ChunkSpan needed = waiters.empty() ? ChunkSpan{} : waiters.front().span;
         return lease.next({lost, exclusive, !waiters.empty(), unsaved(), needed});
@@ -214,6 +222,11 @@ struct Inode {
     std::string describe() const;
 };
 using InodePtr = std::shared_ptr<Inode>;
+
+// For a file that may have pending stores. `tar --sparse` does not read a file without blocks.
+inline void show_at_least_one_block(Attr* attr) {
+    if (attr->allocated == 0) attr->allocated = std::min<uint64_t>(attr->size, kBlockSize);
+}
 
 // A directory that is being listed.
 struct Listing {

@@ -61,9 +61,21 @@ struct Holes::Window {
     Layout layout;
 };
 
+// A mapping may have changed what the servers know as a hole [104 stores in a hole]. Collecting the
+// stores empties the kernel's cache of the file, so only a hole that may have pages leads to that.
 void Holes::lseek(
     const Caller& caller, const HandlePtr& file, uint64_t offset, Seek what, Done<uint64_t> done) {
-    seek_from(caller, file, offset, {what}, std::move(done));
+    const uint64_t stores_end = file->inode->pending_stores_end();
+    if (offset >= stores_end) return seek_from(caller, file, offset, {what}, std::move(done));
+    seek_from(caller, file, offset, {what}, [=, this](const Result<uint64_t>& found) {
+        if (!found && found.code() != Errc::nxio) return done(found);
+        if (what == Seek::data && found && *found == offset) return done(found);
+        const uint64_t hole = what == Seek::hole && found ? *found : offset;
+        const Inode& inode = *file->inode;
+        if (hole >= stores_end || (inode.held && hole >= inode.held->size)) return done(found);
+        pages_.collect_stores(file->ino,
+                              [=, this] { seek_from(caller, file, offset, {what}, done); });
+    });
 }
 
 void Holes::seek_from(const Caller& caller,

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "client/coherence/flusher.h"
+#include "client/coherence/pages.h"
 #include "client/ops/attributes.h"
 #include "client/rpc/chunk_client.h"
 #include "client/rpc/meta_client.h"
@@ -18,12 +19,14 @@ public:
           ChunkClient& chunks,
           Inodes& inodes,
           Flusher& flusher,
+          Pages& pages,
           Attributes& attributes)
         : loop_(loop),
           meta_(meta),
           chunks_(chunks),
           inodes_(inodes),
           flusher_(flusher),
+          pages_(pages),
           attributes_(attributes) {}
 
     void lseek(const Caller& caller,
@@ -64,6 +67,7 @@ private:
     ChunkClient& chunks_;
     Inodes& inodes_;
     Flusher& flusher_;
+    Pages& pages_;
     Attributes& attributes_;
 };
 

@@ -39,7 +39,7 @@ bool Writer::batches_pages(const Inode& inode) const {
 Done<uint64_t> Writer::track_pages(const InodePtr& inode, Way way, Done<uint64_t> done) {
     if (way == Way::past_pages) return done;
     if (way == Way::of_page) {
-        inode->pages.has_stores = true;
+        done = pages_.track_write_back(inode, std::move(done));
         return [this, inode, done = std::move(done)](const Result<uint64_t>& written) {
             if (!written && batches_pages(*inode)) flusher_.page_batches().fail(inode);
             done(written);

@@ -16,7 +16,12 @@ namespace {
 
 void tell_attr(const RequestPtr& request, const client::Attr& attr, bool asked) {
     Session& s = request->session();
-    if (!s.notifier() || !S_ISREG(attr.mode)) return request->attr(attr);
+    if (!S_ISREG(attr.mode)) return request->attr(attr);
+    if (!s.notifier()) {
+        client::Attr shown = attr;
+        if (s.vfs().parts().pages.may_be_mapped(attr.ino)) client::show_at_least_one_block(&shown);
+        return request->attr(shown);
+    }
     // The kernel never drops the answer to a change. No earlier raise may come after it.
     const uint64_t size = asked ? s.vfs().size_to_raise(attr) : 0;
     const Task reply = [=, &s] {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "client/mount.h"
 #include "fuse/ops/ops.h"
 
 namespace lumeofs::fusefs {
@@ -125,15 +126,21 @@ void allocate_file(fuse_req_t req,
     });
 }
 
-void seek_file(fuse_req_t req, fuse_ino_t /*ino*/, off_t offset, int whence, fuse_file_info* info) {
+void seek_file(fuse_req_t req, fuse_ino_t ino, off_t offset, int whence, fuse_file_info* info) {
     Session& s = session_of(req);
     s.run(req, "lseek", [=, &s, handle = info->fh](RequestPtr r) {
-        const auto& caller = r->caller();
-        s.vfs().lseek(caller,
-                      handle,
-                      static_cast<uint64_t>(offset),
-                      whence == SEEK_DATA ? client::Seek::data : client::Seek::hole,
-                      done_with<uint64_t>(r, [](Request& q, auto& at) { q.offset(at); }));
+        const auto from = static_cast<uint64_t>(offset);
+        const auto what = whence == SEEK_DATA ? client::Seek::data : client::Seek::hole;
+        const client::Done<uint64_t> answer =
+            done_with<uint64_t>(r, [](Request& q, auto& at) { q.offset(at); });
+        if (s.notifier() || !s.vfs().parts().pages.may_be_mapped(s.inode(ino)))
+            return s.vfs().lseek(r->caller(), handle, from, what, answer);
+        // Stores cannot be collected without a notifier, so the whole file counts as data.
+        s.vfs().getattr(r->caller(), s.inode(ino), handle, [=](const Result<client::Attr>& attr) {
+            if (!attr) return answer(attr.status());
+            if (from >= attr->size) return answer(Errc::nxio);
+            answer(what == client::Seek::data ? from : attr->size);
+        });
     });
 }
 

@@ -185,6 +185,40 @@ void large_and_random() {
     expect_text(model, read_file("f"), "content after reopening");
 }
 
+// As cp and tar find it. The stores are never synced, and nothing is opened or closed after them.
+void stores_are_data(const std::string& path, int flags) {
+    constexpr off_t kMiB = 1 << 20, kPageBytes = kPage;
+    const int fd = open_or_fail("f", O_RDWR | O_CREAT);
+    expect_ok(ftruncate(fd, 8 * kMiB), "ftruncate");
+    char* map = map_file(fd, 8 * kMiB, kBoth, MAP_SHARED);
+    expect_ok(close(fd), "close");
+    const int reader = open_or_fail(path, O_RDONLY | flags);
+    const int copy = open_or_fail(path + ".copy", O_RDWR | O_CREAT);
+    const int writer = open_or_fail(path, O_WRONLY);
+    map[kMiB] = 'A';
+    expect(fstat_of(reader).st_blocks > 0, "the file has blocks");
+    const long data = expect_ok(lseek(reader, kMiB / 2, SEEK_DATA), "SEEK_DATA");
+    expect(data <= kMiB, "the data begins with the store");
+    map[kMiB + kPageBytes] = 'B';
+    expect(lseek(reader, kMiB, SEEK_HOLE) >= kMiB + 2 * kPageBytes, "the hole follows the stores");
+    map[3 * kMiB] = 'C';
+    alignas(kPage) static char page[kPage];
+    expect_eq(kPage, pread(reader, page, kPage, 3 * kMiB), "pread");
+    expect_eq('C', page[0], "the byte that was read");
+    map[5 * kMiB] = 'D';
+    off_t from = 5 * kMiB;
+    expect_eq(kPage, copy_file_range(reader, &from, copy, nullptr, kPage, 0), "copy_file_range");
+    expect_text("D", pread_some(copy, 1, 0), "the byte that was copied");
+    map[7 * kMiB] = 'E';
+    ok_or_skip(fallocate(writer, 0, 6 * kMiB, 2 * kMiB), "fallocate");
+    expect_eq(kPage, pread(reader, page, kPage, 7 * kMiB), "pread");
+    expect_eq('E', page[0], "the byte after a reservation");
+}
+
+void stores_in_holes() { stores_are_data("f", 0); }
+void stores_in_holes_direct() { stores_are_data("f", O_DIRECT); }
+void stores_in_holes_there() { stores_are_data(there("f"), 0); }
+
 void offset_mapping() {
     std::string data = pattern(10 * kPage);
     write_file("f", data);
@@ -262,6 +296,9 @@ void add_mmap_cases(Cases& cases) {
                      {"mmap/between_processes", between_processes},
                      {"mmap/times", mmap_times},
                      {"mmap/large_and_random", large_and_random},
+                     {"mmap/stores_in_holes", stores_in_holes},
+                     {"mmap/stores_in_holes_direct", stores_in_holes_direct},
+                     {"two_mounts/stores_in_holes", stores_in_holes_there},
                      {"mmap/offset_mapping", offset_mapping},
                      {"mmap/program_runs", program_runs},
                  });

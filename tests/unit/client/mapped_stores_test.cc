@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+// Answers about a file include the stores into its mappings [104]. The test is the kernel.
+#include "tests/unit/client/namer.h"
+
+namespace lumeofs::client_test {
+namespace {
+
+// A file without data, and one mount that has it mapped for writing.
+struct SparseMapping {
+    static constexpr uint64_t kSize = 8 << 20, kStored = 2 << 20;
+
+    explicit SparseMapping(const ClientOptions& options = {}) : local(cluster, 1, options) {
+        local.vfs->set_kernel([this](InodeId, const auto&, const Task& done) { sweep(done); },
+                              [](InodeId, const auto&, const Task& done) { done(); });
+        ino = remote.written("f", {});
+        REQUIRE(remote.truncate(ino, kSize).is_ok());
+        cluster.run_for(kSecond);  // its close reaches the leader
+        handle = local.open(ino)->handle;
+    }
+    void fault(HandleId through, uint64_t offset) {
+        const auto read = [&](auto done) {
+            local.vfs->read_pages({}, through, {offset, kBlockSize}, done);
+        };
+        REQUIRE(local.wait<ReadData>(read).is_ok());
+    }
+    void store(uint64_t offset = kStored) {
+        fault(handle, offset);
+        dirty.insert(offset);
+    }
+    // As Linux 6.1 with pages that are already being written back: it awaits no answer.
+    void sweep(const Task& done) {
+        ++sweeps;
+        for (const uint64_t offset : std::exchange(dirty, {})) {
+            const auto written = [this](const Result<uint64_t>& count) { refused += !count; };
+            const Buffer data = Buffer::copy_of(View(page));
+            local.vfs->write(
+                {}, handle, offset, data, written, Append::no, Sync::none, Way::of_page);
+        }
+        local.loop.post(done);
+    }
+    Bytes read_remotely(InodeId file) {
+        return *remote.read(remote.open(file, 0)->handle, kStored, kBlockSize);
+    }
+
+    Cluster cluster;
+    Namer local, remote{cluster, 2, ClientOptions{}};
+    InodeId ino;
+    HandleId handle = 0;
+    const Bytes page = pattern(1, kBlockSize);
+    std::set<uint64_t> dirty;
+    int sweeps = 0, refused = 0;
+};
+
+TEST_CASE("mapped stores: a seek finds them") {
+    SparseMapping t;
+    constexpr uint64_t kAt = SparseMapping::kStored;
+    for (Namer* mount : {&t.local, &t.remote}) {
+        const uint64_t at = mount == &t.local ? kAt : 2 * kAt;
+        const HandleId reader = mount->open(t.ino, 0)->handle;
+        t.store(at);
+        const Result<uint64_t> data = mount->seek(reader, at - kBlockSize, Seek::data);
+        REQUIRE(data.is_ok());
+        CHECK(*data == at);
+        t.store(at + kBlockSize);
+        CHECK(*mount->seek(reader, at, Seek::hole) == at + 2 * kBlockSize);
+        CHECK(mount->seek(reader, at + 2 * kBlockSize, Seek::data).code() == Errc::nxio);
+    }
+}
+
+TEST_CASE("mapped stores: a seek awaits write-backs that wait for buffer space") {
+    ClientOptions options;
+    options.dirty_limit = kBlockSize;
+    SparseMapping t(options);
+    for (uint64_t n = 0; n < 16; ++n) t.store(n * kBlockSize);
+    SUBCASE("on their mount") { CHECK(*t.local.seek(t.handle, 0, Seek::hole) == 16 * kBlockSize); }
+    SUBCASE("on another one") {
+        const HandleId reader = t.remote.open(t.ino, 0)->handle;
+        CHECK(*t.remote.seek(reader, 0, Seek::hole) == 16 * kBlockSize);
+    }
+}
+
+TEST_CASE("mapped stores: a seek finds them while a lost lease is taken again") {
+    SparseMapping t;
+    t.store();
+    t.local.cut_off();
+    t.cluster.run_for(6 * kSecond);
+    t.cluster.forget_lease(t.local.vfs->status().session, t.ino);
+    t.local.join_again();
+    const Result<uint64_t> data = t.local.seek(t.handle, kInlineMax, Seek::data);
+    REQUIRE(data.is_ok());
+    CHECK(*data == SparseMapping::kStored);
+}
+
+TEST_CASE("mapped stores: a seek keeps the kernel's pages unless they may fill its hole") {
+    SparseMapping t;
+    SUBCASE("no hole") {
+        REQUIRE(t.local.write(t.handle, 0, pattern(2, SparseMapping::kSize)).is_ok());
+        t.store();
+        CHECK(*t.local.seek(t.handle, 0, Seek::data) == 0);
+        CHECK(*t.local.seek(t.handle, 0, Seek::hole) == SparseMapping::kSize);
+    }
+    SUBCASE("no page in the hole") {
+        REQUIRE(t.local.write(t.handle, 0, t.page).is_ok());
+        t.store(0);
+        CHECK(*t.local.seek(t.handle, 0, Seek::hole) == kBlockSize);
+        CHECK(t.local.seek(t.handle, kBlockSize, Seek::data).code() == Errc::nxio);
+    }
+    SUBCASE("no handle that can store") {
+        REQUIRE(t.local.close(t.handle).is_ok());
+        const HandleId reader = t.local.open(t.ino, 0)->handle;
+        t.fault(reader, SparseMapping::kStored);
+        CHECK(t.local.seek(reader, kInlineMax, Seek::data).code() == Errc::nxio);
+        CHECK(t.local.getattr(t.ino)->allocated == 0);
+        CHECK(t.local.sync_all().is_ok());
+    }
+    CHECK(t.sweeps == 0);
+}
+
+TEST_CASE("mapped stores: their file has a block on every mount") {
+    SparseMapping t;
+    CHECK(t.local.getattr(t.ino)->allocated == 0);
+    CHECK(t.remote.getattr(t.ino)->allocated == 0);
+    t.store();
+    for (Namer* mount : {&t.local, &t.remote}) {
+        CHECK(mount->getattr(t.ino)->allocated == kBlockSize);
+        CHECK(mount->lookup("f")->allocated == kBlockSize);
+    }
+    CHECK(t.sweeps == 0);
+}
+
+TEST_CASE("mapped stores: a sync of the mount makes them durable") {
+    SparseMapping t;
+    t.store();
+    REQUIRE(t.local.sync_all().is_ok());
+    CHECK(t.cluster.committed(t.ino).allocated == kBlockSize);
+}
+
+TEST_CASE("mapped stores: a sync of the mount reports their loss") {
+    SparseMapping t;
+    t.store();
+    t.local.cut_off();
+    t.cluster.run_for(6 * kSecond);
+    std::optional<Status> synced;
+    t.local.vfs->sync_all({}, [&](const Status& status) { synced = status; });
+    t.local.lose_session();
+    REQUIRE(t.local.turn([&] { return synced.has_value(); }));
+    CHECK(t.refused == 1);
+    CHECK(synced->code() == Errc::io);
+}
+
+TEST_CASE("mapped stores: a snapshot and a clone have them") {
+    SparseMapping t;
+    InodeId copy;
+    SUBCASE("snapshot") {
+        t.store();
+        const InodeId snapshot = t.remote.mkdir(t.remote.lookup(".snap")->ino, "s")->ino;
+        copy = t.remote.find(snapshot, "f")->ino;
+    }
+    SUBCASE("clone") {
+        const HandleId from = t.remote.open(t.ino, 0)->handle;
+        const Opened to = *t.remote.create("clone");
+        t.store();
+        const auto clone = [&](auto done) {
+            t.remote.vfs->copy_file_range({}, from, 0, to.handle, 0, SparseMapping::kSize, done);
+        };
+        REQUIRE(*t.remote.wait<uint64_t>(clone) == SparseMapping::kSize);
+        copy = to.attr.ino;
+    }
+    CHECK(t.read_remotely(copy) == t.page);
+}
+
+}  // namespace
+}  // namespace lumeofs::client_test
