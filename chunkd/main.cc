@@ -8,7 +8,6 @@
 #include "common/coding/code.h"
 #include "common/config/daemon_program.h"
 #include "common/env/boot_id.h"
-#include "common/env/guarded_files.h"
 #include "common/env/legacy_data.h"
 #include "common/env/own_addresses.h"
 #include "common/env/service_manager.h"
@@ -38,7 +37,7 @@ static Result<Hosts> await_network(const chunkd::ChunkdConfig& config) {
 int main(int argc, char** argv) {
     DaemonProgram program("lumeofs-chunkd", load_usable_config, check_can_start);
     if (!program.begin(argc, argv)) return program.exit_status();
-    GuardedFiles guarded(program.fs());
+    GuardedFiles& guarded = program.guard_files();
     StartupFiles files(guarded, program.config().data_dirs);
     const Status supported = refuse_legacy_data(files, program.config().data_dirs);
     if (!supported.is_ok()) return program.fail(supported);

@@ -13,7 +13,6 @@
 #include "common/base/planted_bug.h"
 #include "common/base/release.h"
 #include "common/base/words.h"
-#include "common/env/guarded_files.h"
 #include "common/wire/frame.h"
 
 namespace lumeofs::chunkd {
@@ -53,9 +52,7 @@ Status ChunkdServer::open_disks() {
         dirs.push_back(parent_dir(dir));
     }
     if (dirs.empty()) return Status(Errc::io, "none of the data disks is mounted");
-    auto identity = NodeIdentity::open(env_.fs, dirs, config_.node_id, prng_);
-    if (!identity) return explain_unwritable(identity.status());
-    identity_ = std::move(*identity);
+    LFS_ASSIGN(identity_, NodeIdentity::open(env_.fs, dirs, config_.node_id, prng_));
     standings_ = std::make_unique<Standings>(env_.loop, env_.fs, dirs, save_later());
     return identity_->has_cluster() ? open_store() : Status();
 }
@@ -76,8 +73,7 @@ Status ChunkdServer::start() {
                                                  env_.http,
                                                  config_.auth.is_open,
                                                  [this](uint32_t group) { return driver(group); },
-                                                 [this] { return settings_.account(); },
-                                                 env_.keys.get()});
+                                                 [this] { return settings_.account(); }});
     first_->metad().start();
     return Status();
 }

@@ -14,13 +14,21 @@ namespace lumeofs::metad {
 namespace {
 
 constexpr uint64_t kHistoryFileMax = 4096;
-constexpr std::string_view kSeparateDisk = "data_dir is on another file system than this file\n";
 
-raft::Uuid group_named_in(const std::string& text) {
+// The rest of the line that starts with `key`, or "".
+std::string history_field(const std::string& text, const std::string& key) {
+    const size_t line = text.find("\n" + key + " ");
+    if (line == std::string::npos) return "";
+    const size_t start = line + key.size() + 2;
+    return text.substr(start, text.find('\n', start) - start);
+}
+
+consensus::Uuid group_named_in(const std::string& text) {
     const auto half = [&text](size_t at) -> uint64_t {
         return std::strtoull(text.substr(at, 16).c_str(), nullptr, 16);
     };
-    const raft::Uuid name = text.size() > 16 ? raft::Uuid{half(0), half(16)} : raft::Uuid();
+    const consensus::Uuid name =
+        text.size() > 16 ? consensus::Uuid{half(0), half(16)} : consensus::Uuid();
     return name && text.starts_with(name.to_string() + "\n") ? name : consensus::kUnnamedCluster;
 }
 
@@ -30,10 +38,10 @@ std::string HistoryFile::key_mark() const {
     return config_.auth.key_file.empty() ? "" : config_.auth.key_file + ".used";
 }
 
-bool HistoryFile::has_separate_disk() const {
-    const Result<DiskSpace> own = fs_.space(parent_dir(config_.history_file));
-    const Result<DiskSpace> data = fs_.space(config_.data_dir);
-    return own && data && own->file_system != data->file_system;
+// The mount table would not do: a systemd unit adds bind mounts of its own.
+bool HistoryFile::is_mount_point(const std::string& dir) const {
+    const Result<DiskSpace> own = fs_.space(dir), above = fs_.space(parent_dir(dir));
+    return own && above && own->file_system != above->file_system;
 }
 
 Status HistoryFile::load() {
@@ -76,12 +84,15 @@ Status HistoryFile::check(StateMachine& state) const {
     };
     // A group of a later generation has got its new name from a restore.
     const bool is_named = known_ && known_ != consensus::kUnnamedCluster;
-    const bool is_restored = state.is_bootstrapped() && state.cluster().generation != 0;
+    const uint64_t generation =
+        std::strtoull(history_field(text_, "generation").c_str(), nullptr, 10);
+    const bool is_restored = state.is_bootstrapped() && state.cluster().generation > generation;
     if (is_named && found_ != known_ && !is_restored)
         return wait("holds another file system than this metad served last");
     // The mount point may hold an old copy, from before the move to that disk.
-    if (text_.ends_with(kSeparateDisk) && !has_separate_disk())
-        return wait("was on a separate disk, and now is not");
+    const std::string disk = history_field(text_, "disk");
+    if (!disk.empty() && (config_.data_dir + "/").starts_with(disk + "/") && !is_mount_point(disk))
+        return wait("was on a separate disk at " + disk + ", and now is not");
     return {};
 }
 
@@ -93,11 +104,14 @@ Status HistoryFile::mark_key() {
     return fs_.sync_dir(parent_dir(key_mark()));
 }
 
-void HistoryFile::record(raft::Uuid group) {
-    if (std::exchange(recorded_, group) == group) return;
+void HistoryFile::record(consensus::Uuid group, uint64_t generation) {
+    if (std::exchange(recorded_, {group, generation}) == std::pair(group, generation)) return;
     const std::string& path = config_.history_file;
-    std::string text = group.to_string() + "\n";
-    if (!path.empty() && has_separate_disk()) text += kSeparateDisk;
+    std::string text = fmt::format("{}\ngeneration {}\n", group.to_string(), generation);
+    std::string disk = config_.data_dir;
+    while (!path.empty() && disk != parent_dir(disk) && !is_mount_point(disk))
+        disk = parent_dir(disk);
+    if (disk != parent_dir(disk)) text += "disk " + disk + "\n";
     const Status status =
         path.empty() || text == text_ ? Status() : replace_file(fs_, path, as_view(text));
     if (!status.is_ok()) {

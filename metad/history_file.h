@@ -6,16 +6,17 @@
 // founding one (consensus/founding.h). It is written before the first command is answered.
 //
 // The first line is the name of the Raft group in 32 hex digits. Any other content, or the empty
-// file KEY_FILE.used, stands for a group whose name is not known. A second line says that the data
-// directory is on another file system. Both serve to recognise leftovers on the mount point.
+// file KEY_FILE.used, stands for a group whose name is not known. The lines "generation N" and
+// "disk MOUNT_POINT" follow. All three serve to recognise leftovers on the mount point.
 // single-thread: the loop.
 #pragma once
 
 #include <string>
+#include <utility>
 
 #include "common/env/file_system.h"
 #include "metad/config.h"
-#include "metad/raft/types.h"
+#include "metad/consensus/identity.h"
 
 namespace lumeofs::metad {
 
@@ -31,21 +32,21 @@ public:
     // Requires: the directory has a log or a database; `state` is that of group 0.
     // again: it holds other metadata than recorded, so the right disk may yet be mounted.
     Status check(StateMachine& state) const;
-    raft::Uuid known() const { return known_; }  // 0: this is the first start
+    consensus::Uuid known() const { return known_; }  // 0: this is the first start
     // Cheap when repeated. A failure is logged: the configuration's directory may be read-only.
-    void record(raft::Uuid group);
+    void record(consensus::Uuid group, uint64_t generation);
 
 private:
     std::string key_mark() const;  // "": there is no key
     Status mark_key();
-    bool has_separate_disk() const;
+    bool is_mount_point(const std::string& dir) const;
 
     FileSystem& fs_;
     const MetadConfig& config_;
     std::string text_;  // as found at the start
-    raft::Uuid known_;
-    raft::Uuid found_;     // in the data directory
-    raft::Uuid recorded_;  // in this run
+    consensus::Uuid known_;
+    consensus::Uuid found_;                          // in the data directory
+    std::pair<consensus::Uuid, uint64_t> recorded_;  // in this run
 };
 
 }  // namespace lumeofs::metad

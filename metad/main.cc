@@ -9,7 +9,6 @@
 #include "common/auth/certificate.h"
 #include "common/auth/key_file.h"
 #include "common/config/daemon_program.h"
-#include "common/env/guarded_files.h"
 #include "common/env/legacy_data.h"
 #include "common/env/own_addresses.h"
 #include "common/env/service_manager.h"
@@ -113,7 +112,7 @@ int main(int argc, char** argv) {
     if (!keys) return program.fail(keys.status());
     const Result<Hosts> own = await_network(program.config());
     if (!own) return kExitOk;  // a signal has ended the wait
-    GuardedFiles files(program.fs(), program.config().data_dir);
+    GuardedFiles& files = program.guard_files(program.config().data_dir);
     RealLoop loop;
     auto wires = std::make_unique<NngTransport>(loop, *keys);
     wires->use_own_addresses(program.config().address, *own);

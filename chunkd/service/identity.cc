@@ -11,6 +11,7 @@
 #include "common/base/checksum.h"
 #include "common/base/log.h"
 #include "common/base/words.h"
+#include "common/env/guarded_files.h"
 
 namespace lumeofs::chunkd {
 
@@ -74,7 +75,7 @@ Result<std::unique_ptr<NodeIdentity>> NodeIdentity::open(FileSystem& fs,
             identity->cluster_low = found.cluster_low;
         }
     }
-    if (!any && !unusable.is_ok()) return unusable;
+    if (!any && !unusable.is_ok()) return explain_unwritable(unusable);
     if (!any) {
         identity->uuid_high = random.next();
         identity->uuid_low = random.next();

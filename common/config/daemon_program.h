@@ -22,6 +22,7 @@
 #include "common/config/command_line.h"
 #include "common/config/json_config.h"
 #include "common/env/daemon.h"
+#include "common/env/guarded_files.h"
 #include "common/env/idle_memory.h"
 #include "common/env/posix_file_system.h"
 #include "common/env/profiler.h"
@@ -73,6 +74,8 @@ public:
 
     const Config& config() const { return *config_; }
     FileSystem& fs() { return fs_; }
+    // Once: the files through which the server reaches its data. `top` is as for GuardedFiles.
+    GuardedFiles& guard_files(const std::string& top = "") { return guarded_.emplace(fs_, top); }
     int exit_status() const { return exit_status_; }
     // After run(), when the server is gone. After the order `restart` it may not return.
     int end(char** argv) { return exit_status_ == kExitOk ? restart_if_asked(argv) : exit_status_; }
@@ -119,6 +122,7 @@ private:
     const Load load_;
     const CheckFiles check_files_;
     PosixFileSystem fs_;
+    std::optional<GuardedFiles> guarded_;
     std::string file_;
     std::optional<Config> config_;
     int exit_status_ = kExitOk;
