@@ -290,10 +290,21 @@ std::optional<wire::ConfigChangeT> ConfigService::promotion(const ChunkRow& row)
     return change;
 }
 
+void ConfigService::note_awaited(ChunkId chunk) {
+    if (awaited_.size() < kAwaitedMax) awaited_[chunk] = leader_.loop.now();
+}
+
 void ConfigService::client_report(const wire::ReportChunkT& report,
                                   SessionId session,
                                   std::function<void(Result<wire::MetaReplyT>)> done) {
-    if (awaited_.size() < kAwaitedMax) awaited_[ChunkId{report.chunk}] = leader_.loop.now();
+    // A reader needs only one replica, so it waits for a server that is expected back.
+    const auto row = leader_.state.chunk(ChunkId{report.chunk});
+    const auto is_offline = [this](NodeId node) {
+        return leader_.state_of(node) == wire::NodeState::offline;
+    };
+    if (leader_.leases.held(session, InodeId{report.ino}) == Lease::write ||
+        (row && std::ranges::any_of(row->members, is_offline)))
+        note_awaited(ChunkId{report.chunk});
     answer_report({report, session, std::move(done), leader_.loop.now()});
 }
 
@@ -360,7 +371,7 @@ bool ConfigService::promote(const ChunkRow& row, std::function<void(const Status
 }
 
 void ConfigService::needed(const ChunkRow& row) {
-    if (awaited_.size() < kAwaitedMax) awaited_[row.id] = leader_.loop.now();
+    note_awaited(row.id);
     if (in_force(row)) promote(row, [](const Status&) {});  // else it is asked for again
 }
 

@@ -85,8 +85,10 @@ public:
     // A node cannot serve any more, or time has passed: looks at who still waits.
     void tick();
     size_t waiting() const { return waits_.size(); }
-    // Chunks that clients have lately asked about, and when: programs wait for them.
+    // Chunks that programs have lately waited for, and when. They are repaired first.
     const std::map<ChunkId, Nanos>& awaited() const { return awaited_; }
+    void note_awaited(ChunkId chunk);
+    void forget_awaited(ChunkId chunk) { awaited_.erase(chunk); }
 
 private:
     struct Wait {

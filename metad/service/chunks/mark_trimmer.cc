@@ -151,6 +151,8 @@ std::optional<wire::ConfigChangeT> MarkTrimmer::without_lost(const ChunkRow& row
             std::erase(change.members, node.value);
         }
     }
+    const auto is_away = [this](uint64_t node) { return !leader_.nodes.may_serve(NodeId{node}); };
+    if (std::ranges::any_of(change.members, is_away)) configs_.note_awaited(row.id);
     if (change.written_off.empty() && change.members.size() == row.members.size()) return {};
     LFS_LOG(info,
             "chunk {}: shrink marks press; {} copies written off, {} of {} members go on",

@@ -9,10 +9,10 @@
 // looked at (kMarksToTrim), so an ordinary truncate costs nothing.
 //
 // A copy whose node is away would hold the marks up for ever: when they press (kMarksPressing), a
-// member that is away is taken out, as far as min_write_replicas allows, and an absent copy is
-// written off once the primary has checked the chunk: it goes when its node comes back, and a new
-// one is filled. Chunks that have to wait for a node are left alone and looked at in turn, so that
-// they hold up no others.
+// member that is away is taken out, after a repair if min_write_replicas requires one. An absent
+// copy is written off once the primary has checked the chunk: it goes when its node comes back, and
+// a new one is filled. Chunks that have to wait for a node are left alone and looked at in turn, so
+// that they hold up no others.
 //
 // Transitions of what is known of (chunk, node): nothing -> ordered (order given) -> epoch known
 // (the node reported it done); forgotten when the chunk has few marks again, must wait for a node,

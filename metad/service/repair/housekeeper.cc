@@ -176,6 +176,48 @@ std::optional<wire::ConfigChangeT> Housekeeper::elsewhere(const ChunkRow& row) {
     return change;
 }
 
+bool Housekeeper::blocks_program(const ChunkRow& row) const {
+    if (!configs_.awaited().contains(row.id)) return false;
+    const auto takes_writes = [&](NodeId node) {
+        return leader_.nodes.may_serve(node) &&
+               !leader_.complaints.between(row.members[0], node, leader_.loop.now());
+    };
+    return std::ranges::count_if(row.members, takes_writes) <
+           leader_.state.cluster().min_write_replicas;
+}
+
+// The node for a further replica; nothing if the chunk has to wait.
+std::optional<NodeId> Housekeeper::choose_target(const ChunkRow& row) {
+    // A node that has an older copy catches up by difference: cheaper than an empty one.
+    NodeId target;
+    bool expected = false;
+    for (NodeId node : row.absent) {
+        if (leader_.is_decommissioning(node)) continue;
+        // next_home() still picks it if there is no other.
+        if (leader_.nodes.knows_removed(node, row.id) &&
+            is_poor_target(leader_, round_.candidates, row, node))
+            continue;
+        if (leader_.nodes.knows_removed(node, row.id) && !leader_.nodes.find(node)->full)
+            target = node;
+        // One that is just back learns first which chunks it is out of.
+        const bool learns = leader_.nodes.usable(node) &&
+                            !leader_.nodes.knows_removed(node, row.id) &&
+                            leader_.loop.now() - leader_.nodes.find(node)->here_since <
+                                leader_.settings.node_timeout;
+        expected |= learns || leader_.expected_back(node);
+    }
+    if (target) return target;
+    // A member that was only started again has its copy: it is waited for, as long as writes
+    // can go on without it.
+    const auto remaining = std::ranges::count_if(row.members, [this](NodeId node) {
+        return leader_.state_of(node) != wire::NodeState::offline;
+    });
+    if (expected && remaining >= std::max(1u, leader_.state.cluster().min_write_replicas) &&
+        !blocks_program(row))
+        return std::nullopt;
+    return next_home(leader_, row, round_.candidates);
+}
+
 // The one thing to do next for a chunk that has too few members; nothing if it must wait.
 std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
     if (!leader_.nodes.usable(row.members[0])) {
@@ -198,39 +240,16 @@ std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
         return change;
     }
     if (leader_.pace.under_way().contains(row.id)) return std::nullopt;  // planned in this round
-    // A node that has an older copy catches up by difference: cheaper than an empty one.
-    NodeId target;
-    bool expected = false;
-    for (NodeId node : row.absent) {
-        if (leader_.is_decommissioning(node)) continue;
-        // next_home() still picks it if there is no other.
-        if (leader_.nodes.knows_removed(node, row.id) &&
-            is_poor_target(leader_, round_.candidates, row, node))
-            continue;
-        if (leader_.nodes.knows_removed(node, row.id) && !leader_.nodes.find(node)->full)
-            target = node;
-        // One that is just back learns first which chunks it is out of.
-        const bool learns = leader_.nodes.usable(node) &&
-                            !leader_.nodes.knows_removed(node, row.id) &&
-                            leader_.loop.now() - leader_.nodes.find(node)->here_since <
-                                leader_.settings.node_timeout;
-        expected |= learns || leader_.expected_back(node);
-    }
-    // A member that was only started again has its copy: it is waited for, as long as writes
-    // can go on without it.
-    const size_t least = std::max(1u, leader_.state.cluster().min_write_replicas);
-    if (!target && expected && row.members.size() >= least) return std::nullopt;
-    if (!target) {
-        const auto chosen = next_home(leader_, row, round_.candidates);
-        if (!chosen) return std::nullopt;
-        target = *chosen;
-    }
+    const std::optional<NodeId> chosen = choose_target(row);
+    if (!chosen) return std::nullopt;
+    const NodeId target = *chosen;
     // The rate holds back no copy that programs wait for, or that saves the last one.
     // Nor is it charged: the others would wait for its debt.
     const auto online = std::count_if(row.members.begin(), row.members.end(), [this](NodeId node) {
         return leader_.nodes.usable(node);
     });
-    const bool urgent = static_cast<size_t>(online) < std::max<size_t>(least, 2);
+    const bool urgent =
+        blocks_program(row) || online < std::max(2u, leader_.state.cluster().min_write_replicas);
     Pace::Copy copy = repair_copy(row, target);
     if (urgent) copy.bytes = 0;
     const Nanos now = leader_.loop.now();
@@ -289,19 +308,25 @@ void Housekeeper::add_replacement(ChunkRow row, wire::ConfigChangeT* removal) {
 
 // They get the next free place: their turn may be hours away.
 void Housekeeper::repair_awaited(std::vector<wire::ConfigChangeT>* changes) {
+    std::vector<ChunkId> served;
     for (const auto& [chunk, since] : configs_.awaited()) {
         const auto row = leader_.state.chunk(chunk);
         if (!row) continue;
-        const auto dead = std::ranges::find_if(row->members, [this](NodeId node) {
-            return leader_.state_of(node) == wire::NodeState::offline;
+        const bool is_blocking = blocks_program(*row);
+        const auto away = std::ranges::find_if(row->members, [&](NodeId node) {
+            return leader_.state_of(node) == wire::NodeState::offline ||
+                   (is_blocking && !leader_.nodes.may_serve(node));
         });
-        if (dead != row->members.end()) {
-            if (auto change = without(*dead, *row, round_.candidates))
+        if (away != row->members.end()) {
+            if (auto change = without(*away, *row, round_.candidates))
                 changes->push_back(std::move(*change));
-        } else if (row->members.size() < leader_.state.cluster().min_write_replicas) {
+        } else if (!is_blocking) {
+            served.push_back(chunk);
+        } else if (row->members.size() < kMaxReplicas) {
             repair_page({*row}, changes);
         }
     }
+    for (const ChunkId chunk : served) configs_.forget_awaited(chunk);  // frees its place
 }
 
 // All of them side by side, each from where its last turn ended: one of which nothing can be moved

@@ -6,6 +6,9 @@
 // with heartbeats (node_service). The rate that repair leaves goes to the moves that
 // administrators have asked for (mover.h).
 //
+// A node that is expected back is waited for, except by a chunk that a program waits for: if fewer
+// than min_write_replicas of its members can take a write, it gets another one at once.
+//
 // Repair works in rounds of one command each. A round starts at every beat, when copies have ended,
 // and after a round that has left both work and room for it.
 //
@@ -69,6 +72,8 @@ private:
     void take_out();
     void take_out_step(NodeId id);
     void repair_page(const std::vector<ChunkRow>& rows, std::vector<wire::ConfigChangeT>* changes);
+    bool blocks_program(const ChunkRow& row) const;
+    std::optional<NodeId> choose_target(const ChunkRow& row);
     std::optional<wire::ConfigChangeT> next_step(const ChunkRow& row);
     std::optional<wire::ConfigChangeT> elsewhere(const ChunkRow& row);
     std::optional<wire::ConfigChangeT> seek_holder(const ChunkRow& row);
