@@ -11,9 +11,10 @@ std::string exports_text(const Json& exports) {
                          : exports["replicated"].flag()
                              ? "follow the configuration files"
                              : "are those of the leader's file, and not replicated yet";
-    return table_text(exports["items"],
-                      "RULE=position NETWORK=network VOLUME=volume PATH=path ACCESS=access "
-                      "SQUASH=squash SHADOWED-BY=shadowed_by") +
+    return table_text(
+               exports["items"],
+               "RULE=position NETWORK=network VOLUME=volume PATH=path ACCESS=access "
+               "SQUASH=squash SHADOWED-BY=shadowed_by STATE=state CURRENT-PATH=current_path") +
            format("Other addresses are refused. The rules {}.\n", source);
 }
 

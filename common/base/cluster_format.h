@@ -64,6 +64,8 @@ enum class Feature : uint32_t {
     trash_keeps_young = 3,      // the trash keeps young files, and purges them first
     user_restore = 3,           // users restore their own files from the trash
     writer_notes = 3,           // verdicts on dormant sessions and lost changes are recorded
+
+    export_directories = 4,  // an export rule follows its directory and volume through renames
 };
 
 constexpr uint32_t first_format_with(Feature feature) { return static_cast<uint32_t>(feature); }

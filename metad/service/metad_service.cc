@@ -161,17 +161,17 @@ void MetadService::set_exports(const ExportRules& rules) {
     update_exports();
 }
 
-// Each session gets its export anew when it attaches. A reload also resolves the paths again.
+// Each session gets its export anew when it attaches.
 const ExportRules& MetadService::update_exports() {
     ExportRules& rules = *settings_.exports;
     const uint64_t standing = settings_.cluster ? settings_.cluster->standing() : 0;
-    if (exports_standing_ == standing) return rules;
-    const bool is_reload = !std::exchange(exports_standing_, standing);
+    if (std::exchange(exports_standing_, standing) == standing) return rules;
     const auto table = settings_.cluster ? record::ExportTable::load(settings_.cluster->records())
                                          : record::ExportTable();
     const ExportRules before =
         std::exchange(rules, rules_in_force(table, settings_.self, file_exports_));
-    if (leadership_ && (before != rules || (is_reload && !rules.empty()))) {
+    if (settings_.cluster) follow_volumes(rules, settings_.cluster->map());
+    if (leadership_ && before != rules) {
         for (auto& [id, session] : leadership_->leader->sessions) session.attached = false;
     }
     return rules;

@@ -2,6 +2,7 @@
 #include "metad/admin/health/access_watch.h"
 
 #include "common/base/words.h"
+#include "metad/admin/health/export_watch.h"
 #include "metad/service/leader/porter.h"
 
 namespace lumeofs::metad {
@@ -70,7 +71,7 @@ std::vector<record::FormerMetad> former_metads_with_key(const Leader& leader) {
     return former;
 }
 
-void AccessWatch::tick(const std::map<std::string, Seen>& seen) {
+void AccessWatch::tick(const std::map<std::string, Seen>& seen, const Facts* last_report) {
     if (is_saving_ || !leader_.format().has(Feature::export_table)) return;
     const auto stored = record::ExportTable::load(leader_.records());
     record::ExportTable table = stored;
@@ -78,10 +79,13 @@ void AccessWatch::tick(const std::map<std::string, Seen>& seen) {
         return leader_.cluster->address_of(file.metad).empty();
     });
     table = follow_files(std::move(table), export_files(leader_, seen));
+    const bool differs = digest_of(table.rules) != digest_of(stored.rules);
+    follow_volumes(table.rules, leader_.cluster->map());
+    if (last_report && leader_.format().has(Feature::export_directories))
+        pin_rules(table.rules, *last_report, Repin::removed);
     if (table == stored) return;
     is_saving_ = true;
-    const auto saved = [this, count = table.rules.size(), differs = table.rules != stored.rules](
-                           const Status& status) {
+    const auto saved = [this, count = table.rules.size(), differs](const Status& status) {
         is_saving_ = false;
         if (std::exchange(last_save_, status.code()) != Errc::toobig && last_save_ == Errc::toobig)
             LFS_LOG(error, "{} export rules are too many to replicate", count);
@@ -131,7 +135,7 @@ AccessFacts AccessWatch::gather(const Facts& facts) {
     const auto table = record::ExportTable::load(leader_.records());
     const ExportRules& in_force = *leader_.settings.exports;
     for (const ExportFile& file : export_files(leader_, facts.seen)) {
-        if ((file.rules.empty() ? table.rules : file.rules) != in_force)
+        if (digest_of(file.rules.empty() ? table.rules : file.rules) != digest_of(in_force))
             found.other_exports.push_back(metad_name(file.metad));
     }
     found.exports_by_command = table.by_command;

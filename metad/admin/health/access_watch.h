@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// AccessWatch: stores the export rules that the health survey finds in the metads' files, and
-// gathers the AccessFacts. Only for group 0. single-thread: the metad loop.
+// AccessWatch: stores the export rules that the health survey finds in the metads' files, pins
+// them to their directories, and gathers the AccessFacts. Only for group 0.
+// single-thread: the metad loop.
 #pragma once
 
 #include <set>
@@ -27,7 +28,7 @@ public:
     explicit AccessWatch(const JobContext& context)
         : leader_(context.parts.leader), report_event_(context.report_event) {}
 
-    void tick(const std::map<std::string, Seen>& seen);
+    void tick(const std::map<std::string, Seen>& seen, const Facts* last_report);
     AccessFacts gather(const Facts& facts);
 
 private:

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "metad/service/repair/planner.h"
+
 namespace lumeofs::metad {
 namespace {
 
@@ -14,7 +16,8 @@ constexpr size_t kMissingNamed = 50;
 
 ChunkCensus::Watched ChunkCensus::watched_now() const {
     const ClusterRow cluster = leader_.state.cluster();
-    const bool none_spare = cluster.default_replicas <= cluster.min_write_replicas;
+    const bool none_spare = std::min<size_t>(cluster.default_replicas, planner_.fewest_copies()) <=
+                            cluster.min_write_replicas;
     Watched watched;
     for (const auto& [id, node] : leader_.nodes) {
         const bool leaves = none_spare ? leader_.is_drained(id) : leader_.is_decommissioning(id);
@@ -137,7 +140,8 @@ void ChunkCensus::count_short(const ChunkRow& row, size_t online) {
     const auto is_member = [&](NodeId node) {
         return std::ranges::count(row.holders(), node) != 0;
     };
-    const bool homeless = std::ranges::all_of(roomy_, is_member);
+    const auto homes = static_cast<size_t>(std::ranges::count_if(roomy_, std::not_fn(is_member)));
+    const bool homeless = homes == 0;
     size_t suspect = 0, planned = 0;
     for (const auto& [node, state] : watched_) {
         if (!homeless && !is_member(node) && std::ranges::count(row.absent, node) == 0) continue;
@@ -148,6 +152,8 @@ void ChunkCensus::count_short(const ChunkRow& row, size_t online) {
     if (online + planned >= row.copies_wanted()) {
         ++count_.planned;
         count_.coded_planned += row.stripe ? 1 : 0;
+        const size_t least = leader_.state.cluster().min_write_replicas;
+        if (!row.stripe && online < least && online + homes >= least) ++count_.repaired_on_write;
     }
     count_.homeless += homeless && suspect + planned == 0 ? 1 : 0;
 }

@@ -15,13 +15,16 @@
 
 namespace lumeofs::metad {
 
+class Planner;
+
 class ChunkCensus {
 public:
     using Counted = std::function<void(const ChunkCount&)>;
 
-    ChunkCensus(Leader& leader, const ShardKeeper& keeper, Counted counted)
+    ChunkCensus(Leader& leader, const ShardKeeper& keeper, const Planner& planner, Counted counted)
         : leader_(leader),
           keeper_(keeper),
+          planner_(planner),
           counted_(std::move(counted)),
           next_(leader.loop),
           patience_(leader.loop) {}
@@ -43,6 +46,7 @@ private:
 
     Leader& leader_;
     const ShardKeeper& keeper_;
+    const Planner& planner_;
     const Counted counted_;
     Timer next_;
     Timer patience_;

@@ -79,6 +79,15 @@ void look_at_absent(const Facts& facts, const ChunkdFacts& node, Problems& found
         problem.next = {
             {"to extend the maintenance", "lumeofs node maintenance " + name + " --hours 4"}};
     }
+    if (!node.key_refusal.empty()) {
+        // A refused caller has not proved who it is, so it takes away only destructive advice.
+        problem.title += "; a server with its name cannot log in: " + node.key_refusal;
+        problem.next = {
+            problem.next.front(),
+            {"if the metads were restored with an outdated cluster.key, see docs/BACKUP.md", ""},
+            {"if its own log says that its key is refused, give it a new one (docs/KEYS.md)",
+             format("lumeofs join TOKEN --node {}", node.id.value)}};
+    }
     found.push_back(std::move(problem));
 }
 
@@ -199,7 +208,8 @@ void look_at_places(const Facts& facts, Problems& found) {
         return node.online() && node.free_bytes >= kChunkSize;
     });
     const uint64_t frozen = facts.count.with_fewer_than(facts.least) -
-                            facts.count.with_fewer_than(1) - facts.count.coded_few;
+                            facts.count.with_fewer_than(1) - facts.count.coded_few -
+                            facts.count.repaired_on_write;
     if (online < facts.least) {
         found.push_back(
             {"WRITES_WAIT",
@@ -209,7 +219,10 @@ void look_at_places(const Facts& facts, Problems& found) {
         if (facts.chunkds.empty()) {
             found.back().next = {
                 {"in a new cluster, start a chunk server. If the cluster held files, the metadata "
-                 "servers have started on empty disks: stop them and restore a backup (BACKUP.md)",
+                 "servers have started on empty disks: mount their disks (DISKS.md)",
+                 ""},
+                {"only if those disks are permanently lost, stop the metadata servers and restore "
+                 "a backup (BACKUP.md)",
                  "lumeofs backup restore DIR"}};
         }
     } else if (frozen > 0) {
@@ -300,7 +313,8 @@ void look_at_metads(const Facts& facts, Problems& found) {
                 {"METAD_REPLACED",
                  name,
                  place + "restarted with a different disk and cannot vote",
-                 {{"if the old disk is permanently lost", "lumeofs raft readmit " + name}},
+                 {{"if its disk is not mounted, mount it; only if that disk is permanently lost",
+                   "lumeofs raft readmit " + name}},
                  impact});
         } else if (const auto seen = facts.seen.find(name);
                    (answers(member) || member.only_sends) && seen != facts.seen.end() &&
@@ -472,6 +486,7 @@ std::vector<Problem> diagnose(const Facts& facts) {
     diagnose_mirror(facts, found);
     diagnose_settings(facts, found);
     diagnose_access(facts, found);
+    diagnose_export_directories(facts, found);
     diagnose_quotas(facts, found);
     diagnose_cluster_time(facts, found);
     diagnose_snapshots(facts, found);

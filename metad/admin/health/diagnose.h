@@ -30,6 +30,7 @@ struct Problem {
 // The gravest first.
 std::vector<Problem> diagnose(const Facts& facts);
 void diagnose_access(const Facts& facts, std::vector<Problem>& found);
+void diagnose_export_directories(const Facts& facts, std::vector<Problem>& found);
 void diagnose_mirror(const Facts& facts, std::vector<Problem>& found);
 void diagnose_restore(const Facts& facts, std::vector<Problem>& found);
 void diagnose_settings(const Facts& facts, std::vector<Problem>& found);

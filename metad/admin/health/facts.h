@@ -10,6 +10,7 @@
 #include "common/wire/messages.h"
 #include "metad/admin/health/access_facts.h"
 #include "metad/admin/health/daemon_replies.h"
+#include "metad/admin/health/export_facts.h"
 #include "metad/jobs/snapshots/snapshot_trouble.h"
 #include "metad/jobs/volumes/volume_facts.h"
 #include "metad/jobs/writer_facts.h"
@@ -32,11 +33,12 @@ struct ChunkCount {
     uint64_t coded_short = 0, coded_missing = 0;  // of them: K shards are online, or fewer
     uint64_t coded_last = 0;                      // exactly K shards are online
     // Of those that are short and have a copy online:
-    uint64_t awaited = 0;          // wait for a node that is expected back
-    uint64_t planned = 0;          // of them: for one in maintenance
-    uint64_t coded_planned = 0;    // of those: erasure-coded
-    uint64_t homeless = 0;         // no further node has room
-    std::vector<ChunkId> missing;  // the first without a copy online
+    uint64_t awaited = 0;            // wait for a node that is expected back
+    uint64_t planned = 0;            // of them: for one in maintenance
+    uint64_t coded_planned = 0;      // of those: erasure-coded
+    uint64_t repaired_on_write = 0;  // of those: too few replicas, but a write would get another
+    uint64_t homeless = 0;           // no further node has room
+    std::vector<ChunkId> missing;    // the first without a copy online
     std::map<NodeId, OfNode> nodes;
 
     uint64_t with_fewer_than(size_t copies) const {
@@ -66,6 +68,7 @@ struct ChunkdFacts {
     uint64_t total_bytes = 0, free_bytes = 0, used_bytes = 0, chunks = 0;
     std::vector<wire::DiskInfoT> disks;
     std::string refused;
+    std::string key_refusal;  // why its logins fail
     std::string duplicate;  // why a second server with this identity was just refused
     uint64_t incarnation = 0, pending_orders = 0;
     bool sent_heartbeat = false;  // to this leader
@@ -172,6 +175,7 @@ struct Facts {
     std::vector<std::string> recovery_directories;  // that contain files
     FullQuotas full_quotas;
     AccessFacts access;
+    ExportFacts exports;
 
     const ChunkdFacts* chunkd(NodeId id) const {
         for (const ChunkdFacts& one : chunkds) {

@@ -143,6 +143,8 @@ ChunkdFacts chunkd_of(const LeaderParts& at,
     node.chunks = live.chunks;
     node.disks = live.disks;
     node.refused = live.refused;
+    if (const auto& keys = leader.settings.keys; keys && keys->refused_chunkds.contains(row.id))
+        node.key_refusal = keys->refused_chunkds.at(row.id).reason;
     if (now < live.duplicates.reported_until) node.duplicate = live.duplicates.report;
     node.incarnation = row.incarnation.value;
     node.pending_orders = live.orders.size();

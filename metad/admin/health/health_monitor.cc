@@ -26,7 +26,10 @@ HealthMonitor::HealthMonitor(JobContext context,
       jobs_(jobs),
       series_(series),
       problems_since_(problems_since),
-      census_(leader_, context_.parts.shards, [this](const ChunkCount& count) { counted(count); }),
+      census_(leader_,
+              context_.parts.shards,
+              context_.parts.planner,
+              [this](const ChunkCount& count) { counted(count); }),
       repair_due_since_(leader_.loop.now()) {
     series_.stop_measuring();  // the step of an earlier leadership
     const std::string name = metad_name(leader_.settings.self);
@@ -39,7 +42,7 @@ void HealthMonitor::tick_survey() {
     survey();
     measure();
     format_.tick(seen_);
-    access_.tick(seen_);
+    access_.tick(seen_, last_ ? &last_->facts : nullptr);
 }
 
 void HealthMonitor::tick_report() {
@@ -161,6 +164,7 @@ void HealthMonitor::counted(const ChunkCount& count) {
     jobs_.rollbacks.add_trouble(&report.facts.snapshots);
     jobs_.schedules.add_trouble(&report.facts.snapshots);
     if (is_of_cluster()) report.facts.access = access_.gather(report.facts);
+    exports_.gather(&report.facts);
     report.problems = diagnose(report.facts);
     // Group 0 tells of nodes, and of the metads of every volume.
     std::erase_if(report.problems, [this](const Problem& one) {

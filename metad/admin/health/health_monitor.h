@@ -11,6 +11,7 @@
 #include "metad/admin/health/access_watch.h"
 #include "metad/admin/health/chunk_census.h"
 #include "metad/admin/health/diagnose.h"
+#include "metad/admin/health/export_watch.h"
 #include "metad/admin/health/file_finder.h"
 #include "metad/admin/health/roll_call.h"
 #include "metad/admin/health/upgrade.h"
@@ -70,6 +71,7 @@ private:
     ProblemAges& problems_since_;
     FormatWatch format_{context_};
     AccessWatch access_{context_};
+    ExportWatch exports_{context_.parts};
     RollCall roll_call_{context_};
     ChunkCensus census_;
     DamagedFiles damaged_{leader_};

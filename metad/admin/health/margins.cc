@@ -28,6 +28,49 @@ int beyond_majority(const Facts& facts, NodeId without) {
     return ready - (voters / 2 + 1);
 }
 
+// That any chunk is to have, in any volume. An older leader gives only a lower bound.
+size_t fewest_copies(const Facts& facts) {
+    size_t fewest = facts.fewest_by_policy;
+    for (const VolumeFacts& one : facts.volumes) {
+        const Json stated = one.share["fewest_copies"];
+        const size_t bound = std::max<size_t>(one.share["spare_chunkds"].number() + 1, facts.least);
+        fewest = std::min<size_t>(fewest, stated.is_null() ? bound : stated.number());
+    }
+    return fewest;
+}
+
+// The census reads chunks that have all their members only for drained nodes, so the others are
+// judged by the policies. A write to a chunk without a spare replica gets a new one, as a new chunk
+// does: both need min_write_replicas servers with free space.
+std::string why_whole_chunks_need(const Facts& facts, const ChunkdFacts& node) {
+    const bool has_uncounted = node.chunks > 0 && !node.migration;
+    const size_t fewest = fewest_copies(facts);
+    if (has_uncounted && facts.wanted <= facts.least) {
+        return "there is no spare replica, because min_write_replicas equals default_replicas: put "
+               "the server into maintenance first";
+    }
+    if (has_uncounted && fewest < 2) {
+        return "it may hold the only replica of files with the policy replica:1: put the server "
+               "into maintenance first";
+    }
+    const auto has_space = [](const ChunkdFacts& one) {
+        return one.online() && !one.full && one.free_bytes >= kChunkSize;
+    };
+    const auto roomy = static_cast<size_t>(std::ranges::count_if(facts.chunkds, has_space));
+    const size_t left = roomy - (has_space(node) ? 1 : 0);
+    if (left < facts.least && (roomy >= facts.least || (has_uncounted && fewest <= facts.least))) {
+        return format("{} with free space would be left, and writing needs {}",
+                      count_text(left, "chunk server"),
+                      facts.least);
+    }
+    for (const auto& [one, other] : facts.broken_links) {
+        if (one != node.id && other != node.id && facts.chunkds_online() - 1 <= facts.least)
+            return format(
+                "{} and {} cannot reach each other", chunkd_name(one), chunkd_name(other));
+    }
+    return "";
+}
+
 }  // namespace
 
 std::string chunks_text(const Facts& facts, uint64_t chunks) {
@@ -110,11 +153,7 @@ std::string why_not_stop(const Facts& facts, const ChunkdFacts& node) {
     }
     if (!facts.count.whole) return facts.why_not_whole;
     if (node.decommissioning && of.held == 0) return "";
-    // The census does not read chunks that have all their members, but for those of drained nodes.
-    if (facts.wanted <= facts.least && node.chunks > 0 && !node.migration) {
-        return "there is no spare replica, because min_write_replicas equals default_replicas: put "
-               "the server into maintenance first";
-    }
+    if (std::string why = why_whole_chunks_need(facts, node); !why.empty()) return why;
     for (const ChunkdFacts& other : facts.chunkds) {
         if (other.late && other.id != node.id)
             return chunkd_name(other.id) + " has just stopped responding";

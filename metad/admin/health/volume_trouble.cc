@@ -200,7 +200,9 @@ void look_at_volumes(const Facts& facts, std::vector<Problem>& found) {
             look_at_replicas(one, facts.generation != 0, theirs);
         for (const Json& said : one.share["problems"].items()) {
             const ProblemKind* kind = find_problem_kind(said["code"].text());
+            // An export rule belongs to one volume, though another may have a rule just like it.
             const bool is_of_all =
+                !said["code"].text().starts_with("EXPORT_") &&
                 std::ranges::count(found, said["title"].text(), &Problem::title) != 0;
             if (kind && !(is_of_all && said["files"].items().empty()))
                 theirs.push_back(problem_of(said, *kind, one));

@@ -26,10 +26,15 @@ Result<ExportRule> requested_rule(const ApiRequest& request) {
         network, *path, given["ro"].flag(), squash_named(squash), given["volume"].text()};
 }
 
+bool have_same_directory(const ExportRule& one, const ExportRule& other) {
+    if (!one.directory || !other.directory) return one.path == other.path;
+    return one.group == other.group && one.directory == other.directory;
+}
+
 // The access that a mount loses when its rule changes, or "". Its key may restrict it already.
 std::string export_loss(const ExportRule* was, const ExportRule* next, const wire::ExportT* key) {
     if (!next) return "match no rule";
-    if (next->path != "/" && !(was && was->path == next->path))
+    if (next->path != "/" && !(was && have_same_directory(*was, *next)))
         return "be confined to " + next->path;
     if ((was && was->read_only) || (key && key->read_only)) return "";
     if (next->read_only) return "become read-only";
@@ -68,10 +73,18 @@ std::string risk_of_exports(Leader& leader, const ExportRules& rules, const AllC
     return "the mounts of the volume " + clients.silent_volumes[0].text() + " cannot be checked";
 }
 
+// Otherwise the hosts that the files restrict could lift their own restrictions.
+bool are_files_binding(Office& at) {
+    const auto& keys = at.leader.settings.keys;
+    return (!keys || keys->optional) && !at.here.service.update_exports().empty() &&
+           !record::ExportTable::load(at.leader.records()).by_command;
+}
+
 void change_exports(Office& at,
                     const ApiRequest& request,
                     const ExportEdit& edit,
-                    const ApiDone& done) {
+                    const ApiDone& done,
+                    bool overrides_files = true) {
     if (!at.leader.format().has(Feature::export_table)) {
         return done(api_error(
             409,
@@ -79,10 +92,7 @@ void change_exports(Office& at,
             "this needs cluster format 3; until then, edit \"exports\" in every metad's file",
             "lumeofs upgrade status"));
     }
-    // Otherwise the hosts that the files restrict could lift their own restrictions.
-    const auto& keys = at.leader.settings.keys;
-    if ((!keys || keys->optional) && !at.here.service.update_exports().empty() &&
-        !record::ExportTable::load(at.leader.records()).by_command) {
+    if (overrides_files && are_files_binding(at)) {
         return done(api_error(403,
                               "forbidden",
                               "without authentication, commands cannot override the configuration "
@@ -99,15 +109,29 @@ void change_exports(Office& at,
         if (!risk.empty())
             return done(api_error(409, "conflict", risk + ". To proceed, add --anyway"));
         at.leader.propose(table.save(), [=, &at](const Status& saved) {
-            if (saved.code() == Errc::conflict) return change_exports(at, request, edit, done);
+            if (saved.code() == Errc::conflict)
+                return change_exports(at, request, edit, done, overrides_files);
             saved.is_ok() ? list_exports(at, request, done) : done(api_error(saved));
         });
     });
 }
 
-}  // namespace
+Json directory_fields(const ExportRule& rule, const Facts& facts, const ExportPlaces& places) {
+    if (!needs_pin(rule)) return {{"state", "ok"}, {"current_path", rule.path}};
+    const std::optional<uint32_t> group = group_of_rule(rule, facts);
+    const ExportPlace* place = group ? find_place(places, *group, rule) : nullptr;
+    if (!place) {
+        const bool lacks_volume = std::ranges::count(facts.exports.without_volume, rule) != 0;
+        return {{"state", lacks_volume ? "missing" : "unknown"}, {"current_path", Json()}};
+    }
+    const std::string& path = place->current_path;
+    const char* where = path == rule.path ? "ok" : "moved";
+    return {{"state", path.empty() ? "missing" : where},
+            {"current_path", Json::unless_empty(path)}};
+}
 
-void list_exports(Office& at, const ApiRequest&, const ApiDone& done) {
+void tell_exports(Office& at, const Facts& facts, const ApiDone& done) {
+    const ExportPlaces places = places_of_all_volumes(facts);
     const ExportRules& rules = at.here.service.update_exports();
     const auto table = record::ExportTable::load(at.leader.records());
     const auto shadowing = shadowing_rules(rules);
@@ -117,6 +141,7 @@ void list_exports(Office& at, const ApiRequest&, const ApiDone& done) {
         items[i].merge({{"volume", Json::unless_empty(rules[i].volume)},
                         {"position", i + 1},
                         {"shadowed_by", first ? Json(*first + 1) : Json()}});
+        items[i].merge(directory_fields(rules[i], facts, places));
     }
     done({200,
           {{"source", table.by_command ? "cluster" : "files"},
@@ -125,20 +150,37 @@ void list_exports(Office& at, const ApiRequest&, const ApiDone& done) {
            {"items", items}}});
 }
 
+}  // namespace
+
+void list_exports(Office& at, const ApiRequest&, const ApiDone& done) {
+    at.here.service.update_exports();
+    at.health.report([&at, done](const Report& report) { tell_exports(at, report.facts, done); });
+}
+
 void set_export(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const ExportRule rule, requested_rule(request));
-    const ExportEdit put = [rule](record::ExportTable& table) {
-        put_rule(table.rules, rule);
-        return ok_status();
+    const auto put_in = [=, &at](uint32_t group) -> ApiDone {
+        return at.leader.guarded([=, &at](const ApiAnswer& found) {
+            if (!found.is_ok()) return done(found);
+            if (found.json["snapshot"].number() != 0)
+                return done(api_error(400, "bad_request", "only a key can export a snapshot"));
+            ExportRule pinned = rule;
+            if (needs_pin(rule) && at.leader.format().has(Feature::export_directories)) {
+                pinned.group = group;
+                pinned.directory = InodeId{found.json["inode"].number()};
+            }
+            const ExportEdit put = [pinned](record::ExportTable& table) {
+                put_rule(table.rules, pinned);
+                return ok_status();
+            };
+            change_exports(at, request, put, done);
+        });
     };
-    const ApiDone checked = at.leader.guarded([=, &at](const ApiAnswer& directory) {
-        directory.is_ok() ? change_exports(at, request, put, done) : done(directory);
-    });
     const ApiRequest find{"GET", "/login/directory", {{"path", rule.path}}};
     if (rule.volume.empty() || rule.volume == kDefaultVolume)
-        return find_directory(at, find, checked);
+        return find_directory(at, find, put_in(0));
     LFS_OR_ANSWER(const Volume volume, at.leader.cluster->map().named(rule.volume));
-    ask_volume(at.here, volume, find, checked);
+    ask_volume(at.here, volume, find, put_in(volume.group));
 }
 
 void remove_export(Office& at, const ApiRequest& request, const ApiDone& done) {
@@ -157,11 +199,20 @@ void remove_export(Office& at, const ApiRequest& request, const ApiDone& done) {
 void reset_exports(Office& at, const ApiRequest& request, const ApiDone& done) {
     at.health.report([=, &at](const Report& report) {
         const auto files = export_files(at.leader, report.facts.seen);
-        const ExportEdit reset = [files, &at](record::ExportTable& table) {
-            table = follow_files({table.version, at.here.service.file_exports()}, files);
+        const auto facts = std::make_shared<const Facts>(report.facts);
+        const ExportEdit reset = [files, facts, &at](record::ExportTable& table) {
+            const ExportRules before = table.rules;
+            if (are_files_binding(at)) {  // the rules stay, and only find their paths again
+                table = record::ExportTable::load(at.leader.records());
+            } else {
+                table = follow_files({table.version, at.here.service.file_exports()}, files);
+            }
+            inherit_pins(table.rules, before);
+            if (at.leader.format().has(Feature::export_directories))
+                pin_rules(table.rules, *facts, Repin::moved);
             return ok_status();
         };
-        change_exports(at, request, reset, done);
+        change_exports(at, request, reset, done, false);
     });
 }
 

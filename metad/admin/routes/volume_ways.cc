@@ -59,6 +59,8 @@ Json counts_of(const Report& report) {
             {"lost", facts.lost_chunks},
             {"doubted", facts.doubted_chunks},
             {"spare_chunkds", spare_chunkds(facts)},
+            {"fewest_copies", facts.fewest_by_policy},
+            {"exports", export_places_json(facts.exports)},
             {"problems", problems}};
 }
 

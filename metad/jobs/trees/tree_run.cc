@@ -17,13 +17,6 @@ constexpr Nanos kTreeJobPause = 100 * kMillisecond;
 constexpr size_t kTreeBatchStepsMin = 8;
 constexpr size_t kEntriesReadPerStep = 4;  // bounds a task that finds nothing to do
 
-bool are_same_ids(const wire::IdMap* a, const wire::IdMap* b) {
-    const auto fields = [](const wire::IdMap& m) {
-        return std::tuple(m.first(), m.last(), m.to(), m.other_uid(), m.other_gid());
-    };
-    return a && b ? fields(*a) == fields(*b) : a == b;
-}
-
 }  // namespace
 
 TreeRun::TreeRun(const LeaderParts& parts, uint64_t id, const size_t& running)

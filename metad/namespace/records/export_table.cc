@@ -34,8 +34,13 @@ ExportTable ExportTable::load(const Records& records) {
     if (!stored) return {rows[0].amount, {{"::"}}, true};
     ExportTable table{rows[0].amount, {}, stored->by_command};
     for (const auto& rule : stored->rules)
-        table.rules.push_back(
-            {rule->network, rule->path, rule->read_only, rule->squash, rule->volume});
+        table.rules.push_back({rule->network,
+                               rule->path,
+                               rule->read_only,
+                               rule->squash,
+                               rule->volume,
+                               rule->group,
+                               InodeId{rule->directory}});
     for (const auto& file : stored->files)
         table.files.push_back({NodeId{file->metad}, file->disk, file->digest});
     return table;
@@ -51,6 +56,8 @@ RecordChange ExportTable::save() const {
         row.volume = rule.volume;
         row.read_only = rule.read_only;
         row.squash = rule.squash;
+        row.group = rule.group;
+        row.directory = rule.directory.value;
     }
     for (const File& file : files) {
         auto& row = *stored.files.emplace_back(std::make_unique<wire::StoredExportFileT>());

@@ -20,12 +20,15 @@ struct ExportRule {
     bool read_only = false;
     wire::Squash squash = wire::Squash::nobody;
     std::string volume = {};  // "": `default`, and with the path / all others too
+    // The directory that `volume` and `path` named when the rule was pinned; 0: it is not pinned.
+    uint32_t group = 0;
+    InodeId directory = {};
 
     bool operator==(const ExportRule&) const = default;
 };
 using ExportRules = std::vector<ExportRule>;  // the first match applies; none: no restriction
 
-uint64_t digest_of(const ExportRules& rules);  // 0 only for no rules; it is stored
+uint64_t digest_of(const ExportRules& rules);  // ignores pins; 0 only for no rules; it is stored
 
 namespace record {
 

@@ -4,20 +4,18 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
+#include <tuple>
 
 #include "common/base/network.h"
 #include "common/base/planted_bug.h"
 #include "common/base/words.h"
+#include "metad/service/leader/volume_map.h"
 
 namespace lumeofs::metad {
 namespace {
 
 using KnownExportFile = record::ExportTable::File;
-
-// "": all volumes.
-std::string_view volume_opened_by(const ExportRule& rule) {
-    return rule.volume.empty() && rule.path != "/" ? kDefaultVolume : std::string_view(rule.volume);
-}
 
 bool opens_volume(const ExportRule& rule, std::string_view volume) {
     return volume_opened_by(rule).empty() || volume_opened_by(rule) == volume;
@@ -55,6 +53,36 @@ std::string_view squash_name(wire::Squash squash) {
 wire::Squash squash_named(std::string_view name) {
     if (name == "none") return wire::Squash::nobody;
     return name == "all" ? wire::Squash::everybody : wire::Squash::root;
+}
+
+std::string_view volume_opened_by(const ExportRule& rule) {
+    return rule.volume.empty() && rule.path != "/" ? kDefaultVolume : std::string_view(rule.volume);
+}
+
+bool needs_pin(const ExportRule& rule) {
+    return rule.path != "/" || (!rule.volume.empty() && rule.volume != kDefaultVolume);
+}
+
+void inherit_pins(ExportRules& rules, const ExportRules& earlier) {
+    using Key = std::tuple<std::string_view, std::string_view, std::string_view>;
+    const auto key_of = [](const ExportRule& rule) {
+        return Key(rule.network, volume_opened_by(rule), rule.path);
+    };
+    std::map<Key, const ExportRule*> known;
+    for (const ExportRule& rule : earlier) known.emplace(key_of(rule), &rule);
+    for (ExportRule& rule : rules) {
+        const auto same = known.find(key_of(rule));
+        if (same == known.end()) continue;
+        rule.group = same->second->group;
+        rule.directory = same->second->directory;
+    }
+}
+
+void follow_volumes(ExportRules& rules, const VolumeMap& map) {
+    for (ExportRule& rule : rules) {
+        const Volume* volume = rule.group == 0 ? nullptr : map.find(rule.group);
+        if (volume && !volume->is_deleted()) rule.volume = volume->name;
+    }
 }
 
 const ExportRule* matching_rule(const ExportRules& rules,
@@ -123,7 +151,10 @@ ExportRules rules_in_force(const record::ExportTable& table, NodeId self, const 
     if (table.by_command || file.empty()) return table.rules;
     const auto known = std::ranges::find(table.files, self, &KnownExportFile::metad);
     const bool is_edited = known != table.files.end() && known->digest != digest_of(file);
-    return is_edited || table.rules.empty() ? file : table.rules;
+    if (!is_edited && !table.rules.empty()) return table.rules;
+    ExportRules edited = file;
+    inherit_pins(edited, table.rules);
+    return edited;
 }
 
 record::ExportTable follow_files(record::ExportTable table, const std::vector<ExportFile>& files) {

@@ -3,6 +3,8 @@
 //
 //   X1  Once rules are stored, no change of leader or members lifts them. Only a command does, or
 //       deleting them from every configuration file that had them.
+//   X2  A session's access does not depend on the leader, or on when the session attached. A rule
+//       is pinned to its directory and follows it; other changes reach running sessions at once.
 //
 // The stored table follows the file that was edited last, until a command takes it over.
 // Pure.
@@ -15,11 +17,21 @@
 
 namespace lumeofs::metad {
 
+struct VolumeMap;
+
 inline constexpr std::string_view kExportPathExpected = "an absolute path without \"..\"";
 // Without "." and surplus slashes. Nothing if the path is not as expected.
 std::optional<std::string> normal_export_path(std::string_view path);
 std::string_view squash_name(wire::Squash squash);
 wire::Squash squash_named(std::string_view name);  // root unless it is "none" or "all"
+
+// False if the rule opens the root of `default` or of all volumes, which nobody can rename.
+bool needs_pin(const ExportRule& rule);
+std::string_view volume_opened_by(const ExportRule& rule);  // "": all volumes
+// Gives each rule the pin of an earlier rule with the same network, volume and path.
+void inherit_pins(ExportRules& rules, const ExportRules& earlier);
+// Gives each pinned rule the current name of its volume.
+void follow_volumes(ExportRules& rules, const VolumeMap& map);
 
 // Null if none matches. `address` is HOST:PORT.
 const ExportRule* matching_rule(const ExportRules& rules,

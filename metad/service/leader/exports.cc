@@ -49,22 +49,44 @@ bool is_export_below(StateMachine& state, const wire::ExportT& exported, InodeId
            state.was_below(root, top, exported.snapshot);
 }
 
-Status narrow(StateMachine& state, const ExportRule& rule, wire::ExportT* exported) {
+// Nothing if the directory, or one above it, was removed.
+std::optional<std::string> current_path_of(StateMachine& state, InodeId directory) {
+    std::string path;
+    while (directory != kRootInode) {
+        const std::optional<Place> place = state.place_of(directory);
+        if (!place) return std::nullopt;
+        path.insert(0, "/" + place->name);
+        directory = place->parent;
+    }
+    return path.empty() ? "/" : path;
+}
+
+bool is_pinned_in(StateMachine& state, const ExportRule& rule) {
+    return rule.directory && rule.group == state.group();
+}
+
+Status narrow(StateMachine& state,
+              const ExportRule& rule,
+              SessionAge age,
+              wire::ExportT* exported) {
     const std::string of = "the export for " + rule.network;
-    const Result<InodeId> root = directory_at(state, rule.path);
-    if (!root) return root.status().with_context(of);
+    const Result<NamedDirectory> found = directory_of_rule(state, rule);
+    if (!found && (age == SessionAge::fresh || !is_pinned_in(state, rule)))
+        return found.status().with_context(of);
+    const NamedDirectory root = found ? *found : NamedDirectory{rule.directory, rule.path};
     std::map<InodeId, bool> outer;
-    if (!is_export_below(state, *exported, *root)) {
-        if (exported->snapshot != 0 || !state.is_below(*root, InodeId{exported->root}, &outer)) {
+    if (!is_export_below(state, *exported, root.directory)) {
+        if (exported->snapshot != 0 ||
+            !state.is_below(root.directory, InodeId{exported->root}, &outer)) {
             return Status(Errc::acces,
                           fmt::format("{} gives access to {}, and {} {}",
                                       exported->of,
                                       exported->path,
                                       of,
-                                      rule.path));
+                                      root.path));
         }
-        exported->root = root->value;
-        exported->path = rule.path;
+        exported->root = root.directory.value;
+        exported->path = root.path;
         exported->of = of;
     }
     if (exported->of.empty()) exported->of = of;
@@ -107,6 +129,15 @@ Result<InodeId> directory_at(StateMachine& state, std::string_view path) {
     return found.directory;
 }
 
+Result<NamedDirectory> directory_of_rule(StateMachine& state, const ExportRule& rule) {
+    if (is_pinned_in(state, rule)) {
+        if (auto path = current_path_of(state, rule.directory))
+            return NamedDirectory{rule.directory, std::move(*path)};
+    }
+    LFS_ASSIGN(const InodeId directory, directory_at(state, rule.path));
+    return NamedDirectory{directory, rule.path};
+}
+
 Result<ExportRoot> export_root_at(StateMachine& state, InodeId top, std::string_view path) {
     std::optional<ExportRoot> place = ExportRoot{top};
     for (size_t at = 0; place && (at = path.find_first_not_of('/', at)) != path.npos;) {
@@ -122,7 +153,8 @@ Result<std::unique_ptr<wire::ExportT>> export_for(StateMachine& state,
                                                   ClusterView& cluster,
                                                   const ExportRules& rules,
                                                   const Hello& caller,
-                                                  const std::string& address) {
+                                                  const std::string& address,
+                                                  SessionAge age) {
     auto exported = std::make_unique<wire::ExportT>();
     exported->root = kRootInode.value;
     exported->path = "/";
@@ -151,12 +183,25 @@ Result<std::unique_ptr<wire::ExportT>> export_for(StateMachine& state,
                                       group == 0 ? "" : " of " + volume,
                                       host_of(address)));
         }
-        LFS_TRY(narrow(state, *rule, exported.get()));
+        LFS_TRY(narrow(state, *rule, age, exported.get()));
     }
     if (exported->root == kRootInode.value && !exported->read_only && !exported->ids &&
         !exported->no_manage)
         exported.reset();
     return exported;
+}
+
+bool are_same_ids(const wire::IdMap* a, const wire::IdMap* b) {
+    const auto fields = [](const wire::IdMap& m) {
+        return std::tuple(m.first(), m.last(), m.to(), m.other_uid(), m.other_gid());
+    };
+    return a && b ? fields(*a) == fields(*b) : a == b;
+}
+
+bool gives_same_access(const wire::ExportT* a, const wire::ExportT* b) {
+    if (!a || !b) return a == b;
+    return a->root == b->root && a->snapshot == b->snapshot && a->read_only == b->read_only &&
+           a->no_manage == b->no_manage && are_same_ids(a->ids.get(), b->ids.get());
 }
 
 }  // namespace lumeofs::metad

@@ -26,14 +26,25 @@ struct ExportRoot {
     uint64_t snapshot = 0;
 };
 Result<ExportRoot> export_root_at(StateMachine& state, InodeId top, std::string_view path);
+struct NamedDirectory {
+    InodeId directory;
+    std::string path;  // where it is now
+};
+// The pinned directory while that exists, else the one at the rule's path. Errc::noent: neither.
+Result<NamedDirectory> directory_of_rule(StateMachine& state, const ExportRule& rule);
 // The group of the volume that a caller names; without a name that of his key.
 Result<uint32_t> group_for(ClusterView& cluster, const Hello& caller, const std::string& volume);
 std::string name_of_group(ClusterView& cluster, uint32_t group);  // for people
 // Null: everything. Errc::acces: nothing. noent: the directory of its rule is not there.
+// A running session keeps a pinned directory that was removed, because the trash may return it.
+enum class SessionAge : uint8_t { running, fresh };
 Result<std::unique_ptr<wire::ExportT>> export_for(StateMachine& state,
                                                   ClusterView& cluster,
                                                   const ExportRules& rules,
                                                   const Hello& caller,
-                                                  const std::string& address);
+                                                  const std::string& address,
+                                                  SessionAge age = SessionAge::running);
+bool are_same_ids(const wire::IdMap* a, const wire::IdMap* b);
+bool gives_same_access(const wire::ExportT* a, const wire::ExportT* b);
 
 }  // namespace lumeofs::metad

@@ -77,7 +77,10 @@ void DormantSessions::on_silent(SessionId id) {
         fencing_.mark_interrupted(id);
         return record_dormancy(id, is_unknown ? Phase::asleep : Phase::asleep_marked);
     }
-    LFS_LOG(warn, "session {} does not respond and is fenced; it can resume for a day", id.value);
+    // Each refused attach unparks a session, which then returns here.
+    if (!session->outage.locks_unknown)
+        LFS_LOG(
+            warn, "session {} does not respond and is fenced; it can resume for a day", id.value);
     if (is_unknown) return park(id);
     session->news.wanted = false;
     leader_.leases.set_dormant(id, true);

@@ -219,7 +219,7 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
         if (!group) return answer(session_error(group.status()));
         if (*group != 0) return answer(way_to_group(*leader_.cluster, *group));
     }
-    if (const auto exported = export_of(*peer); !exported)
+    if (const auto exported = exports_.for_new_session(*peer); !exported)
         return answer(session_error(Errc::acces, exported.status().text()));
     wire::ApplyOpenSessionT command;
     command.credential = peer->hello().login.credential;
@@ -245,7 +245,7 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
             const bool is_new = !leader_.sessions.contains(id);
             LiveSession& session = leader_.sessions.enroll(id);
             if (is_new) {
-                auto exported = export_of(*peer);
+                auto exported = exports_.for_new_session(*peer);
                 session.peer = peer;
                 session.credential = peer->hello().login.credential;
                 session.writer = id;
@@ -260,11 +260,6 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
         answer(reply);
     };
     leader_.propose(std::move(command_op), applied);
-}
-
-Result<std::unique_ptr<wire::ExportT>> SessionService::export_of(const RpcPeer& peer) const {
-    return export_for(
-        leader_.state, *leader_.cluster, *leader_.settings.exports, peer.hello(), peer.address());
 }
 
 // A lease that the session may have given back already: by what the state says of that commit.
@@ -286,9 +281,7 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     if (op.number < session.last_attach) {
         return answer(session_error(Errc::superseded, "a later attach came first"));
     }
-    auto exported = export_of(*peer);
-    if (exported.code() == Errc::noent)  // it would lose its writes over a slip of somebody else
-        return answer(session_error(Errc::unavailable, exported.status().text()));
+    auto exported = exports_.for_attach(id, *peer);
     if (!exported) return answer(session_error(exported.status()));
     if (const uint64_t key = peer->hello().login.credential;
         session.credential != 0 && session.credential != key)
@@ -518,6 +511,7 @@ void SessionService::tick() {
     for (SessionId id : ending) fencing_.go_on_ending(id);
     fencing_.settle_data();
     dormant_.tick();
+    exports_.tick();
 }
 
 }  // namespace lumeofs::metad

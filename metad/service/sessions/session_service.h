@@ -16,6 +16,7 @@
 #include "metad/service/sessions/directory_leases.h"
 #include "metad/service/sessions/directory_news.h"
 #include "metad/service/sessions/dormant_sessions.h"
+#include "metad/service/sessions/export_checks.h"
 #include "metad/service/sessions/file_leases.h"
 #include "metad/service/sessions/loan_recalls.h"
 #include "metad/service/sessions/orphan_keeper.h"
@@ -51,6 +52,7 @@ public:
     LoanRecalls& loans() { return loans_; }
     Gates& gates() { return gates_; }
     KeyMemory& memory() { return memory_; }
+    const ExportChecks& exports() const { return exports_; }
 
 private:
     using Answer = SessionAnswer;
@@ -58,7 +60,6 @@ private:
     void open_session(const std::shared_ptr<RpcPeer>& peer,
                       const wire::OpenSessionT& op,
                       const Answer& answer);
-    Result<std::unique_ptr<wire::ExportT>> export_of(const RpcPeer& peer) const;
     Status check_share(const RpcPeer& peer, const wire::SessionRequestT& request);
     Lease declared_lease(SessionId id, const wire::OpenRecordT& open) const;
     std::vector<InodeId> declare(LiveSession& session);
@@ -82,6 +83,7 @@ private:
     ConfigService& configs_;
     LockService locks_;
     KeyMemory memory_;
+    ExportChecks exports_{leader_};
     DirectoryNews news_{leader_};
     Gates gates_{leader_, [this] { return fencing_.all_known(); }};
     DirectoryLeases directories_{leader_, gates_};

@@ -2,6 +2,8 @@
 // Export rules hold under every leader (X1), whether they come from files or from commands.
 #include "metad/service/leader/export_rules.h"
 
+#include <sys/stat.h>
+
 #include "common/base/release.h"
 #include "common/base/words.h"
 #include "tests/unit/access/fixture.h"
@@ -136,6 +138,12 @@ TEST_CASE("export rules: without authentication, no command overrides the files"
     open.servers().metad(open.leader()).metad->set_exports(kElsewhere);
     CHECK(open.admin({"PUT", "/exports", {{"network", "10.0.0.0/8"}}}, open.leader()).status ==
           403);
+    open.run_for(5 * kSecond);
+    const ApiAnswer reset =
+        open.admin({"POST", "/exports/reset", {{"anyway", true}}}, open.leader());
+    CHECK(reset.json["source"].text() == "files");
+    REQUIRE(reset.json["items"].items().size() == 1);
+    CHECK(reset.json["items"].items()[0]["network"].text() == kElsewhere[0].network);
 }
 
 TEST_CASE("export rules: the file of a replaced host is no edit, except after a restore") {
@@ -167,6 +175,39 @@ TEST_CASE("export rules: format 2 reports a difference, and gives them to a new 
     REQUIRE(c.order({"POST", "/upgrade/finish"}).is_ok());
     c.run_for(2 * kBeat);
     CHECK(!c.admits_under(2));
+}
+
+TEST_CASE(
+    "export rules: in format 3 a rename applies at once; afterwards the stored rule follows") {
+    const InFormat2 old;
+    access_release().newest_format = 3;
+    ThreeFiles c;
+    Intruder admin(c, c.token({{"name", "anna"}, {"role", "admin"}}));
+    REQUIRE(admin.enter() == Errc::ok);
+    wire::MakeT make;
+    make.parent = kRootInode.value, make.name = "a", make.mode = S_IFDIR | 0777;
+    const InodeId directory{admin.change(make).attr->ino};
+    const Json rule = {{"network", "10.0.0.0/8"}, {"path", "/a"}, {"squash", "none"}};
+    REQUIRE(c.order({"PUT", "/exports", rule}).is_ok());
+    const auto client = c.mount(c.key);
+    const auto rename = [&](const char* from, const char* to) {
+        wire::RenameT op;
+        op.parent = op.new_parent = kRootInode.value, op.name = from, op.new_name = to;
+        REQUIRE(admin.enter() == Errc::ok);
+        REQUIRE(errc_of(admin.change(op)) == Errc::ok);
+        c.run_for(3 * kSecond);
+    };
+    rename("a", "b");
+    REQUIRE(c.reports("1 mount cannot work"));
+    rename("b", "a");
+    access_release().newest_format = kNewestFormat;
+    c.run_for(10 * kSecond);
+    REQUIRE(c.order({"POST", "/upgrade/finish"}).is_ok());
+    c.run_for(3 * kSecond);
+    rename("a", "b");
+    c.change_leader();
+    made_file(*client, directory, "file", 0644);
+    CHECK(c.reports("EXPORT_MOVED"));
 }
 
 TEST_CASE("scoped keys: format 2 has none, because an older leader would ignore their limits") {

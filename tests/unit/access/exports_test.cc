@@ -295,17 +295,13 @@ TEST_CASE_FIXTURE(TwoTrees, "a session is that of its key") {
 
 TEST_CASE_FIXTURE(TwoTrees, "a rule and a key both hold; without its directory a session waits") {
     Intruder i(c, c.token({{"name", "i"}, {"root", true}}));
-    Intruder admin(c, c.token({{"name", "anna"}, {"role", "admin"}}));
     c.leading().set_exports({{"10.9.0.0/16"}});
     CHECK(i.enter() == Errc::acces);
     c.leading().set_exports({{"10.9.0.0/16"}, {"10.0.0.0/8", "/in", true}});
     REQUIRE(i.enter() == Errc::ok);
     expect(i, questions(out), Errc::stale);
     expect(i, changes(in), Errc::rofs);
-    RenameT away = moving(kRootInode, out.top);
-    away.name = "in";
-    REQUIRE(admin.enter() == Errc::ok);
-    REQUIRE(errc_of(admin.change(away)) == Errc::ok);
+    c.leading().set_exports({{"10.0.0.0/8", "/absent"}});
     CHECK(errc_of(i.tell(with<AttachT>([](auto& op) { op.number = 2; }))) == Errc::unavailable);
 }
 

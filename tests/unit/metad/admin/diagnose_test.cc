@@ -124,6 +124,14 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
      }},
     {"FORMER_METAD_HAS_KEY", [](Facts& f) { f.access.former_metads.emplace_back(); }},
     {"EXPORT_SHADOWED", [](Facts& f) { f.access.shadowed_export = "rule 2"; }},
+    {"EXPORT_MISSING",
+     [](Facts& f) {
+         f.exports.displaced.push_back({{"::/0", "/a"}});
+     }},
+    {"EXPORT_MOVED",
+     [](Facts& f) {
+         f.exports.displaced.push_back({{"::/0", "/a"}, "/b"});
+     }},
     {"HTTP_DOWN", [](Facts& f) { set_in_status(f, "http_trouble", "it has ended"); }},
     {"BACKUP_FAILED",
      [](Facts& f) {
@@ -236,6 +244,20 @@ TEST_CASE("a node may not stop while it is needed, or while that is not known") 
     CHECK(!may_stop([](Facts& f) { f.chunkds[1].late = true; }));
     CHECK(!may_stop([](Facts& f) { f.doubted_chunks = 1; }));
     CHECK(!may_stop([](Facts& f) { f.chunkds.resize(2); }));
+    CHECK(may_stop([](Facts& f) { f.chunkds[0].chunks = f.fewest_by_policy = 2; }));
+    CHECK(!may_stop([](Facts& f) { f.chunkds[0].chunks = f.fewest_by_policy = 1; }));
+    CHECK(!may_stop([](Facts& f) { f.chunkds[1].free_bytes = f.chunkds[2].free_bytes = 0; }));
+    CHECK(may_stop([](Facts& f) {
+        for (auto& node : f.chunkds) node.free_bytes = 0;
+    }));
+    CHECK(!may_stop([](Facts& f) {
+        for (auto& node : f.chunkds) node.free_bytes = 0;
+        f.chunkds[0].chunks = f.fewest_by_policy = 2;
+    }));
+    CHECK(!may_stop([](Facts& f) {
+        f.chunkds.resize(3);
+        f.broken_links = {{NodeId{102}, NodeId{103}}};
+    }));
     Facts facts = all_well();
     CHECK(why_not_stop(facts, facts.group.members[0]).empty());
     facts.group.members[1].learner = true;

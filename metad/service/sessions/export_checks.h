@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+// ExportChecks: gives each session its export, and keeps that current (X2 in export_rules.h).
+//
+// An export also depends on the namespace: a rule's directory may be replaced, and a key's
+// directory may leave that of a rule. The sessions are therefore checked in turn, and one whose
+// export has changed must attach again. single-thread: the metad loop.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+
+#include "metad/service/leader/leader.h"
+
+namespace lumeofs::metad {
+
+class ExportChecks {
+public:
+    struct Waiting {
+        std::string address;
+        Nanos asked_at = 0;
+    };
+
+    explicit ExportChecks(Leader& leader) : leader_(leader) {}
+
+    // As export_for().
+    Result<std::unique_ptr<wire::ExportT>> for_new_session(const RpcPeer& peer) const;
+    // Errc::unavailable if its rule has no directory: a refusal would discard unsynced changes.
+    Result<std::unique_ptr<wire::ExportT>> for_attach(SessionId id, const RpcPeer& peer);
+    void tick();  // often
+
+    // The sessions that keep trying to attach, but whose rules have no directory.
+    const std::map<SessionId, Waiting>& waiting() const { return waiting_; }
+
+private:
+    Result<std::unique_ptr<wire::ExportT>> for_running_session(const RpcPeer& peer) const;
+
+    Leader& leader_;
+    std::map<SessionId, Waiting> waiting_;
+    SessionId checked_;  // the last one in this pass
+    Nanos next_check_ = 0;
+};
+
+}  // namespace lumeofs::metad
