@@ -57,7 +57,9 @@ public:
                     "the working directory was moved or deleted, or is inaccessible");
             if (is_in_mount) return on_host();
         }
-        const PathWalk walk = walk_to_mount(table_, directory_, path_);
+        // A network file system may hang. Only a command that changes files must know its links.
+        const PathWalk walk =
+            walk_to_mount(table_, directory_, path_, effect_ != PathEffect::reads);
         if (walk.mount == nullptr) return outside_mounts(walk.end, *target);
         if (Call(target->given, target->metads).is_cluster_guessed()) {
             LFS_ASSIGN(*target, with_cluster_of(*walk.mount, *target));

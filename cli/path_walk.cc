@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/path_walk.h"
 
+#include <algorithm>
 #include <deque>
 
 namespace lumeofs::cli {
@@ -8,10 +9,18 @@ namespace {
 
 constexpr int kHostLinksMax = 40;  // as in the kernel
 
+bool is_remote_mount(const HostMount* mount) {
+    constexpr std::string_view kTypes[] = {"nfs", "cifs", "smb", "ceph", "lustre", "9p", "fuse"};
+    return mount != nullptr && std::ranges::any_of(kTypes, [mount](std::string_view type) {
+               return mount->type.starts_with(type);
+           });
+}
+
 // Moves `at` on by one name, and through the links that it names. Stops at a LumeoFS mount, which
 // it returns; `at` then has the remaining names unresolved.
 const HostMount* step_to_mount(const std::vector<HostMount>& table,
                                const HostPath& name,
+                               bool reads_remote_links,
                                HostPath* at,
                                int* links) {
     const HostMount* mount = nullptr;
@@ -20,6 +29,7 @@ const HostMount* step_to_mount(const std::vector<HostMount>& table,
         names.pop_front();
         if (mount == nullptr) mount = lumeofs_mount_at(table, *at);
         if (mount != nullptr || *links == kHostLinksMax) continue;
+        if (!reads_remote_links && is_remote_mount(mount_at(table, *at))) continue;
         std::error_code error;
         const HostPath target = std::filesystem::read_symlink(*at, error);
         if (error) continue;
@@ -39,7 +49,8 @@ Status host_path_error(const HostPath& path, const std::error_code& error) {
 
 PathWalk walk_to_mount(const std::vector<HostMount>& table,
                        const HostPath& directory,
-                       const HostPath& path) {
+                       const HostPath& path,
+                       bool reads_remote_links) {
     PathWalk walk;
     // Of nested mounts, the innermost counts.
     walk.mount = path.is_absolute() ? lumeofs_mount_at(table, path) : nullptr;
@@ -58,7 +69,7 @@ PathWalk walk_to_mount(const std::vector<HostMount>& table,
         }
         const int links_before = links;
         walk.entry /= name;
-        walk.mount = step_to_mount(table, name, &walk.end, &links);
+        walk.mount = step_to_mount(table, name, reads_remote_links, &walk.end, &links);
         walk.ends_at_link = walk.mount != nullptr && links != links_before;
     }
     return walk;

@@ -19,7 +19,8 @@ struct PathWalk {
 // `directory` is canonical. No LumeoFS mount is accessed, so a hung one cannot block this.
 PathWalk walk_to_mount(const std::vector<HostMount>& table,
                        const HostPath& directory,
-                       const HostPath& path);
+                       const HostPath& path,
+                       bool reads_remote_links = true);
 // The absolute `path` without links and dots. Its last names need not exist.
 Result<std::string> canonical_host_path(const HostPath& path, bool follows_last);
 

@@ -113,13 +113,14 @@ int roll_back_snapshot(Call& call) {
     request.arguments.set("name", call["snapshot"].text());
     const ApiAnswer answer = await_rollback(call, call.ask(request));
     // The command that undoes it stays the last line on a terminal.
+    const bool is_done = answer.json["state"].text() == "done";
     if (answer.is_ok()) {
         summarize_change(call,
-                         "rolled back",
+                         is_done ? "rolled back" : "stopped the rollback after",
                          count_text(answer.json["changes"].number(), "change"),
                          call["remote"].text());
     }
-    return call.tell(answer, show, answer.json["state"].text() == "done");
+    return call.tell(answer, show, is_done);
 }
 
 }  // namespace lumeofs::cli

@@ -10,7 +10,7 @@ namespace lumeofs {
 // `metads`: the answers to GET /raft/status, also the failed ones, each with its "address" added.
 Json judge_group(const std::vector<ApiAnswer>& metads);
 
-// What starts the installed daemon at `address`. `role`: "metad" or "chunkd".
+// The command that starts the installed daemon at `address`. `role`: "metad" or "chunkd".
 std::string start_command(std::string_view role, const std::string& address);
 
 }  // namespace lumeofs
