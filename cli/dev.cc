@@ -374,6 +374,7 @@ int dev_down(const DevOptions& options) {
         for (const DevDaemon& daemon : daemons_of(place->dir, place->shape)) {
             std::filesystem::remove_all(daemon.data_dir, error);
             std::filesystem::remove(daemon.config_file, error);
+            std::filesystem::remove(daemon.config_file + ".history", error);
             std::filesystem::remove(
                 std::filesystem::path(daemon.config_file).replace_extension(".disks"), error);
             std::filesystem::remove(daemon.log_file, error);

@@ -169,7 +169,9 @@ Status Replica::open_raft() {
     }
     if (HistoryFile* history = place_.history) {
         options.known_cluster = history->known();
-        options.on_applied = [history](raft::Uuid cluster) { history->record(cluster); };
+        options.on_applied = [this, history](raft::Uuid cluster) {
+            history->record(cluster, state_->cluster().generation);
+        };
     }
     options.log_bytes_kept = options.log_bytes_max / 8;
     options.hello = shelter_.hello;

@@ -175,15 +175,15 @@ Status MetadServer::start() {
     place.history = &history_;
     first_ = std::make_unique<Replica>(shelter, std::move(place));
     LFS_TRY(first_->open_state());
-    LFS_TRY(check_key());
     LFS_TRY(history_.load());
     if (state().is_bootstrapped()) LFS_TRY(history_.check(state()));
+    LFS_TRY(check_key());  // leftovers on a mount point may be of any cluster
     const SettingValues configured = settings_in(config_);
     override_at_start(stored_settings(state().records()), &config_);
     LFS_TRY(first_->open());
     // After a power failure, a young cluster may be in the log alone.
     if (raft().log().last()) LFS_TRY(history_.check(state()));
-    if (state().is_bootstrapped()) history_.record(raft().cluster());
+    if (state().is_bootstrapped()) history_.record(raft().cluster(), state().cluster().generation);
     use_local_settings(first_->admin().here(),
                        {config_.given_settings, configured, settings_in(config_)});
     volumes_ = std::make_unique<Volumes>(

@@ -5,6 +5,7 @@
 #include "common/base/cluster_id.h"
 #include "common/base/log.h"
 #include "common/base/words.h"
+#include "metad/namespace/records/cluster.h"
 #include "metad/namespace/records/restore.h"
 
 namespace lumeofs::backup {
@@ -109,7 +110,16 @@ void Keeper::follow_schedule(const ConsensusStatus& raft) {
         raft.members, [this](const auto& member) { return member.node < metad_.self; });
     const Nanos now = loop_.wall_now();
     const bool has_gap = schedule_->log_every != 0 && !can_go_on();
-    if (has_gap || scheduled_at_ < schedule_->last_due(now, static_cast<size_t>(rank)))
+    // A restore learns from the backups which key generations it needs.
+    const auto has_changed = [&](metad::record::KeyStage stage) {
+        const auto key = metad::record::KeyGeneration::load(metad_.cluster.records(), stage);
+        return key && key->since > scheduled_at_ && key->since <= now;
+    };
+    const bool has_new_key = metad_.group == 0 && schedule_->log_every == 0 &&
+                             (has_changed(metad::record::KeyStage::current) ||
+                              has_changed(metad::record::KeyStage::oldest));
+    if (has_gap || has_new_key ||
+        scheduled_at_ < schedule_->last_due(now, static_cast<size_t>(rank)))
         return begin({Kind::full, schedule_->to, schedule_->retention});
     // Half a beat early rather than late.
     if (copied() && metad_.state.reign().last_command > chain_->at.index &&

@@ -28,19 +28,36 @@ def workplace(monkeypatch):
         sh(DOWN)
 
 
+def run_as_user(script, expected, prepare=":"):
+    # Some containers reserve /dev/fuse for root; Debian's mode is 666.
+    Path("as_user").write_text(script)
+    sh(f"""unshare --mount sh -ec 'mkdir dev; mount -t tmpfs dev dev; mknod -m 666 dev/fuse c 10 229
+           mount --bind dev/fuse /dev/fuse; {prepare}; {AS_USER} sh -e < as_user'""", expected)
+
+
 @pytest.mark.parametrize("options", ["", "--secure"])
 def test_a_user_owns_the_local_cluster(options):
-    # Some containers reserve /dev/fuse for root; Debian's mode is 666.
-    Path("as_user").write_text(f"""
+    run_as_user(f"""
         trap '{DOWN}' EXIT
         for round in 1 2; do
             {UP} {options}
             {WRITE_AND_READ}
             stat -c %U:%G cluster/mnt
             {DOWN}
-        done""")
-    sh(f"""unshare --mount sh -ec 'mkdir dev; mount -t tmpfs dev dev; mknod -m 666 dev/fuse c 10 229
-           mount --bind dev/fuse /dev/fuse; {AS_USER} sh -e < as_user'""", "^nobody:nogroup$")
+        done""", "^nobody:nogroup$")
+
+
+def test_mapped_stores_are_data_on_a_mount_that_cannot_collect_them():
+    Path("store.py").write_text("""if True:
+        import mmap, os
+        fd = os.open("cluster/mnt/f", os.O_RDWR | os.O_CREAT)
+        os.ftruncate(fd, 4 << 20)
+        pages = mmap.mmap(fd, 0)
+        pages[2 << 20] = 1
+        print(os.fstat(fd).st_blocks, os.lseek(fd, 2 << 20, os.SEEK_DATA) >> 20,
+              os.lseek(fd, 2 << 20, os.SEEK_HOLE) >> 20)""")
+    run_as_user(f"trap '{DOWN}' EXIT; {UP}; /usr/bin/python3 store.py", "^8 2 4$",
+                prepare="mount -t tmpfs none /sys/fs/fuse/connections")
 
 
 def test_a_cluster_on_one_disk_counts_it_once_and_names_its_http_port() -> None:
