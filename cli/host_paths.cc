@@ -194,7 +194,10 @@ Result<Arguments> translate_host_paths(const std::vector<HostMount>& table,
         }
         if (chosen->device != mount->device)
             return refuse_path("the paths are in different mounts");
-        LFS_ASSIGN(const std::string inside, path_in_volume(*mount, path, out));
+        LFS_ASSIGN(std::string inside, path_in_volume(*mount, path, out));
+        // To a file command, a final slash says that the path is a directory.
+        if (opens_session(typed) && typed.given[key].text().ends_with('/') && inside != "/")
+            inside += '/';
         out.given.set(key, inside).set("typed_" + key, typed.given[key]);
     }
     return out;
