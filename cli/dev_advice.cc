@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/dev_advice.h"
 
+#include <algorithm>
+
 #include "cli/dev_layout.h"
 #include "cli/process.h"
 #include "common/admin/judge_group.h"
@@ -24,9 +26,12 @@ std::vector<Json> with_dev_advice(const Call& call, std::vector<Json> problems) 
                 const std::string address = "127.0.0.1:" + std::to_string(daemon.port);
                 if (step["command"].text() == start_command(daemon.role, address) &&
                     subject.find(address) != std::string::npos) {
-                    step.set("command", "lumeofs dev start " + daemon.name + where);
+                    step.set("command", "lumeofs dev start " + daemon.name);
                 }
             }
+            // Without the directory, the command would go to another cluster.
+            if (const std::string command = step["command"].text(); command.starts_with("lumeofs "))
+                step.set("command", command + where);
         }
         problem.set("next", steps);
     }

@@ -7,7 +7,7 @@
 
 namespace lumeofs::cli {
 
-// The problems, with `lumeofs dev start` in each step that starts a daemon of the local cluster.
+// The problems, with commands that start daemons by `lumeofs dev start`, and name the directory.
 std::vector<Json> with_dev_advice(const Call& call, std::vector<Json> problems);
 
 }  // namespace lumeofs::cli

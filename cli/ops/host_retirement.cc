@@ -3,6 +3,7 @@
 // Each run plans from the cluster's present state, so repeating the command continues it.
 #include <unistd.h>
 
+#include <algorithm>
 #include <sstream>
 
 #include "cli/ops/host_plan.h"

@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/tool/cluster_key.h"
 
+#include <fmt/format.h>
 #include <unistd.h>
+
+#include <algorithm>
+#include <set>
 
 #include "common/admin/asker.h"
 #include "common/base/words.h"

@@ -269,6 +269,7 @@ Problem metad_down(const ConsensusStatus::Member& member,
                     name,
                     place + "does not respond",
                     {look_at_host(member.address, "metad"),
+                     {"if it runs, its log says what it waits for, such as its disk", ""},
                      {"if it is permanently lost", "lumeofs raft remove " + name}},
                     impact};
     problem.age = member.silent_for;

@@ -88,12 +88,13 @@ def test_the_advice_for_a_local_cluster_starts_its_daemons():
         status = subprocess.run("bin/lumeofs status --dir cluster", shell=True, text=True,
                                 stdout=subprocess.PIPE).stdout
         assert "ssh" not in status and "systemctl" not in status, status
+        assert all("--dir" in line for line in re.findall(r"next .*: lumeofs .*", status)), status
         return sorted(set(re.findall(r"lumeofs dev start (\w+) --dir (.*)", status)))
 
     stopped = []
     for names in (["chunkd1", "metad3"], ["metad2"]):  # with a leader, and then without
         for name in names:
-            sh(f"bin/lumeofs dev stop {name} --dir cluster")
+            sh(f"kill -KILL $(cat cluster/{name}.pid)")
         stopped = sorted(stopped[1:] + names)
         until(lambda: [name for name, _ in advice()] == stopped)
     for name, place in advice():

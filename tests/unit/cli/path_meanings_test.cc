@@ -171,7 +171,7 @@ TEST_CASE("the way into a mount follows links, and ends in a loop") {
     CHECK(walk_to_mount(table, local.path, "loop/file").mount == nullptr);
     CHECK(walk_to_mount(table, local.path, "docs2").mount == nullptr);
 
-    const std::vector<HostMount> remote{{2, 0, 0, local.path, "nfs4", "host:/", ""}, table[0]};
+    const std::vector<HostMount> remote{{0, 2, 0, local.path, "nfs4", "host:/", ""}, table[0]};
     CHECK(walk_to_mount(remote, local.path, "first").mount == &remote[1]);
     CHECK(walk_to_mount(remote, local.path, "first", false).mount == nullptr);
 }
