@@ -73,7 +73,8 @@ Status ChunkdServer::start() {
                                                  env_.http,
                                                  config_.auth.is_open,
                                                  [this](uint32_t group) { return driver(group); },
-                                                 [this] { return settings_.account(); }});
+                                                 [this] { return settings_.account(); },
+                                                 env_.keys.get()});
     first_->metad().start();
     return Status();
 }
