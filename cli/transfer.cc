@@ -394,7 +394,9 @@ int upload(Call& call) {
         const std::string target = into ? below(remote, last_part(local)) : remote;
         const auto host = local_tree();
         const Result<TreeEntry> source = host->find(local, true);
-        if (source) {
+        if (source && !is_directory(source->attr) && !into && remote.ends_with('/')) {
+            report.failed(remote, there ? Status(Errc::notdir) : there.status());
+        } else if (source) {
             if (is_file(source->attr)) report.show_checksum_of(target);
             copy_tree(*host, *source, *cluster_tree(fs), target, report);
         } else {
@@ -527,6 +529,11 @@ int change_owner(Call& call) {
 
 int remove_file(Call& call) {
     return with_remote(call, [&call](RemoteFs& fs, const std::string& remote) -> Result<int> {
+        if (remote.ends_with('/')) {
+            const Result<client::Attr> named = fs.find(remote);
+            if (!named) return named.status();
+            if (!is_directory(*named)) return Status(Errc::notdir).with_context(remote);
+        }
         if (call["recursive"].flag()) {
             const Result<client::Attr> top = fs.find_link(remote);
             if (top && is_directory(*top))
