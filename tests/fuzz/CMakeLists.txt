@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-# Programs with -DLUMEO_FUZZ=ON; else they are only compiled, so that they do not rot.
+# Programs with -DLUMEO_FUZZ=ON; else the long tier compiles them, so that they do not rot.
 foreach(name backup grant input login messages s3 token)
     if(LUMEO_FUZZ)
         add_executable(fuzz_${name} ${name}.cc)
         target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
     else()
-        add_library(fuzz_${name} OBJECT ${name}.cc)
+        add_library(fuzz_${name} OBJECT EXCLUDE_FROM_ALL ${name}.cc)
         lumeo_seldom_runs(fuzz_${name})
+        add_dependencies(needs_lint_clang-tidy_all fuzz_${name})
     endif()
     target_link_libraries(fuzz_${name} PRIVATE lumeo_rpc)
 endforeach()

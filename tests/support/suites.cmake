@@ -47,9 +47,17 @@ function(lumeo_test name label)
         ENVIRONMENT "BUILD=${CMAKE_BINARY_DIR};PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/support/lab")
 endfunction()
 
-# lumeo_cluster_test(NAME SECONDS [LONG PART] [ROOT_OPTIONAL] COMMAND…): mounts a real cluster.
+# lumeo_cluster_test(NAME SECONDS [LONG PART] [ROOT_OPTIONAL] COMMAND… [SKIP STEP…]): mounts a real
+# cluster. SKIP leaves steps to NAME_long, which must be registered first.
 function(lumeo_cluster_test name seconds)
-    cmake_parse_arguments(TEST "ROOT_OPTIONAL" "LONG" "" ${ARGN})
+    cmake_parse_arguments(TEST "ROOT_OPTIONAL" "LONG" "SKIP" ${ARGN})
+    if(TEST_SKIP)
+        if(NOT TEST ${name}_long)
+            message(FATAL_ERROR "No test runs the steps that ${name} skips")
+        endif()
+        list(JOIN TEST_SKIP " " skipped)
+        list(PREPEND TEST_UNPARSED_ARGUMENTS env "LUMEO_SKIP=${skipped}")
+    endif()
     set(limit 1200)
     if(TEST_LONG)
         set(long LONG ${TEST_LONG})

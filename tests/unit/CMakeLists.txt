@@ -121,7 +121,8 @@ lumeo_unit(s3 s3 LINKS lumeo_s3)
 add_library(lumeo_client_fixture STATIC client/fixture.cc)
 lumeo_doctest(lumeo_client_fixture MESSAGES)
 target_link_libraries(lumeo_client_fixture PUBLIC lumeo_simcluster)
-lumeo_unit(client client MESSAGES LINKS lumeo_client_fixture LONG_CASE "messages grow with the metads*")
+lumeo_unit(client client MESSAGES LINKS lumeo_client_fixture
+    LONG_CASE "messages grow with the metads*,a client with more open files than fit*")
 target_sources(unit_client PRIVATE client/append_kernel.cc)
 lumeo_test(unit_client_models unit LONG unit
     COMMAND env LUMEO_TEST_FACTOR=4 $<TARGET_FILE:unit_client> "-tc=random operations*")
@@ -190,7 +191,7 @@ lumeo_unit(snapshots snapshots MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(snapshots metad.rollback_overwrites metad.rollback_misses_deletion
     metad.rollback_stops_at_once metad.rollback_checks_once metad.rollback_never_prunes)
 lumeo_planted(snapshots ns.job_leaves_tree metad.job_forgets_links FILE "*tree_jobs_test.cc")
-lumeo_unit(access access MESSAGES LINKS lumeo_client_fixture)
+lumeo_unit(access access MESSAGES LINKS lumeo_client_fixture LONG_CASE "a key is revoked under writes*")
 target_sources(unit_access PRIVATE access/fixture.cc)
 lumeo_unit(fuse fuse MESSAGES LINKS lumeo_fuse)
 lumeo_unit(mirror mirror MESSAGES LINKS lumeo_mirror lumeo_client_fixture)

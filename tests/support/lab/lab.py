@@ -101,6 +101,14 @@ def sh(command, sees="", status=0, retry_on=None):
         time.sleep(0.3)
 
 
+def selected(*steps):
+    """The steps without those in LUMEO_SKIP, which CI leaves to the long tier."""
+    skipped = set(os.environ.get("LUMEO_SKIP", "").split())
+    unknown = skipped - {step.__name__ for step in steps}
+    assert not unknown, f"LUMEO_SKIP has unknown steps: {unknown}"
+    return [step for step in steps if step.__name__ not in skipped]
+
+
 def create_volume(arguments):
     """Only refusals that precede the creation are repeated: a second one would fail."""
     return sh(f"lumeofs volume create {arguments}",

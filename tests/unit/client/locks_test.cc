@@ -375,7 +375,7 @@ TEST_CASE("a lock stays when its file is taken from a mount that was away") {
 }
 
 TEST_CASE("no two programs are told yes, and nobody waits for ever") {
-    for (uint64_t seed = 1; seed <= short_or_long(10, 40); ++seed) {
+    for (uint64_t seed = 1; seed <= short_or_long(5, 40); ++seed) {
         CAPTURE(seed);
         ClientOptions options;
         options.is_dying = [](int32_t) { return false; };  // the programs go on after a signal

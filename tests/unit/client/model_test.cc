@@ -17,7 +17,7 @@ namespace {
 
 uint64_t rounds(uint64_t full) {
     const char* factor = std::getenv("LUMEO_TEST_FACTOR");
-    return factor ? full * std::strtoull(factor, nullptr, 10) : short_or_long(full / 3, full);
+    return factor ? full * std::strtoull(factor, nullptr, 10) : short_or_long(full / 6, full);
 }
 
 TEST_CASE("a flush waits for the bytes that have replaced its own") {

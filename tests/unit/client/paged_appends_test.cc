@@ -79,7 +79,7 @@ TEST_CASE("paged appends in turns are read where they have landed") {
 }
 
 TEST_CASE("paged appends of two hosts stay whole, and readers beside them see the file (N14)") {
-    for (uint64_t seed = 1; seed <= short_or_long(8, 24); ++seed) {
+    for (uint64_t seed = 1; seed <= short_or_long(4, 24); ++seed) {
         CAPTURE(seed);
         const uint64_t page = seed % 5 == 0 ? 4 * kBlockSize : kBlockSize;
         const uint64_t bytes = seed % 7 == 0 ? page : Prng(seed).between(100, 3 * page);

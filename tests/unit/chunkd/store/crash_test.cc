@@ -161,7 +161,7 @@ TEST_CASE("a power cut at every disk operation of a trace") {
 TEST_CASE("many random traces, cut somewhere") {
     Quiet quiet;
     const char* soak = std::getenv("LUMEO_SOAK");  // so many more traces
-    const uint64_t last = short_or_long(150, 300) + (soak ? std::strtoull(soak, nullptr, 10) : 0);
+    const uint64_t last = short_or_long(120, 300) + (soak ? std::strtoull(soak, nullptr, 10) : 0);
     for (uint64_t seed = 100; seed < last; ++seed) {
         Prng random(seed);
         crash_at(seed, 1 + random.below(300), seed, 60);

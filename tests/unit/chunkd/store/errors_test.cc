@@ -4,6 +4,7 @@
 #include <doctest/doctest.h>
 
 #include "tests/unit/chunkd/store/fixture.h"
+#include "tests/unit/tier.h"
 
 namespace lumeofs::store {
 namespace {
@@ -77,7 +78,7 @@ TEST_CASE("an error of any call to one disk loses nothing and stops no other dis
     for (sim::DiskOp op : ops) {
         for (Errc error : {Errc::io, Errc::nospc}) {
             if (error == Errc::nospc && op == sim::DiskOp::read) continue;
-            for (uint64_t after = 0; after < 40; after += after < 8 ? 1 : 7) {
+            for (uint64_t after = 0; after < short_or_long(3, 40); after += after < 8 ? 1 : 7) {
                 for (uint64_t times : {uint64_t{1}, UINT64_MAX}) {
                     if (after >= 4 && (after % 2 == 0) == (times == 1)) continue;
                     CAPTURE(static_cast<int>(op));

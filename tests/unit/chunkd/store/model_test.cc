@@ -89,7 +89,7 @@ void run_model(uint64_t seed, int steps) {
 }
 
 TEST_CASE("random changes agree with the model") {
-    for (uint64_t seed = 1; seed <= short_or_long(4, 12); ++seed) run_model(seed, 400);
+    for (uint64_t seed = 1; seed <= short_or_long(2, 12); ++seed) run_model(seed, 400);
 }
 
 }  // namespace

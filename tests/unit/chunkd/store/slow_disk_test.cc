@@ -85,7 +85,7 @@ TEST_CASE("a checkpoint of scattered blocks keeps up with the log in short slice
 TEST_CASE("overlapping writes, reads and checkpoints survive power cuts and never block") {
     constexpr uint64_t kSlot = 100'000, kSlots = 24;
     Quiet quiet;
-    for (uint64_t seed = 1; seed <= short_or_long(8, 30); ++seed) {
+    for (uint64_t seed = 1; seed <= short_or_long(4, 30); ++seed) {
         CAPTURE(seed);
         StoreOptions options = small_options();
         options.cache_bytes = 1 << 20;
