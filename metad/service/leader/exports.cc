@@ -79,7 +79,7 @@ Status narrow(StateMachine& state,
         if (exported->snapshot != 0 ||
             !state.is_below(root.directory, InodeId{exported->root}, &outer)) {
             return Status(Errc::acces,
-                          fmt::format("{} gives access to {}, and {} {}",
+                          fmt::format("{} gives access to {}, but {} only to {}",
                                       exported->of,
                                       exported->path,
                                       of,
