@@ -327,11 +327,12 @@ CrashLedger::Exposure CrashLedger::exposure_of(InodeId ino) const {
     Exposure exposure;
     exposure.data = (inode && inode->dirty()) || untold.has_data(ino);
     exposure.names = untold.has_change(ino) || mount_.known_names_.log().position_of(ino) != 0;
-    exposure.closed = untold.has_data(ino) || (exposure.data && inode->unwritten.closed_early);
-    if (exposure.data || !inode || inode->unwritten.error_count == 0) return exposure;
+    exposure.closed =
+        untold.has_data(ino) || (exposure.data && inode->unwritten.was_closed_early());
+    if (exposure.data || !inode || inode->errors.count == 0) return exposure;
     exposure.data = std::ranges::any_of(mount_.inodes_.handles(), [&inode](const auto& entry) {
         const Handle& file = *entry.second;
-        return file.inode == inode && file.errors_told != inode->unwritten.error_count;
+        return file.inode == inode && file.errors_told != inode->errors.count;
     });
     return exposure;
 }

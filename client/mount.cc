@@ -241,12 +241,12 @@ void Mount::report(wire::RenewT* renewal) const {
     renewal->lost_in_crash = inodes_.untold().lost_in_crash();
     for (const auto& [ino, inode] : inodes_.all()) {
         const Unwritten& unwritten = inode->unwritten;
-        if (!inode->dirty() || unwritten.dirty_since == 0) continue;
-        const Nanos stalled =
-            loop_.now() - std::max(unwritten.dirty_since, unwritten.progressed_at);
+        if (!inode->dirty() || unwritten.dirty_since() == 0) continue;
+        const Nanos stalled = loop_.now() - unwritten.progressed_at();
         if (stalled <= std::max(renewal->stalled_ns, kDirtyAgeMax)) continue;
         // A write that only queues behind others is not stalled.
-        if (!unwritten.allocating && !unwritten.committing && chunks_.waits_for(ino).empty())
+        if (!unwritten.allocation.under_way() && !unwritten.committing() &&
+            chunks_.waits_for(ino).empty())
             continue;
         renewal->stalled_ns = stalled;
         renewal->stalled_on = waits_for(ino);
@@ -391,7 +391,7 @@ void Mount::wait_clean(Stopping stopping, StatusDone done) {
     for (const auto& [ino, inode] : inodes_.all()) {
         busy = busy || inode->unsaved() || !inode->lease.gone();
         if (inode->unsaved()) ++left;
-        if (inode->unwritten.error_count > 0) status = inode->unwritten.error;
+        if (inode->errors.count > 0) status = inode->errors.last;
     }
     if (left < std::exchange(stopping.left, left)) stopping.until = loop_.now() + stopping.patience;
     if (busy && loop_.now() >= stopping.until) {
@@ -411,7 +411,7 @@ void Mount::say_unwritten() const {
         LFS_LOG(error,
                 "inode {}: {} bytes and its size of {} are not written; it waited for {}",
                 ino.to_string(),
-                inode->unwritten.buffer.bytes() + inode->held->inline_data.size(),
+                inode->unwritten.buffer().bytes() + inode->held->inline_data.size(),
                 inode->held->size,
                 waits_for(ino));
     }

@@ -102,8 +102,8 @@ void StateTransfer::save_handles(wire::SavedClientT* state) const {
         }
         const Inode& inode = *file->inode;
         saved.lost = inode.lost;
-        if (file->errors_told != inode.unwritten.error_count)
-            saved.errc = static_cast<uint16_t>(inode.unwritten.error.code());
+        if (file->errors_told != inode.errors.count)
+            saved.errc = static_cast<uint16_t>(inode.errors.last.code());
         saved.attr = std::make_unique<wire::AttrT>();
         put_attr(inode.shown(), saved.attr.get());
     }
@@ -190,13 +190,13 @@ void StateTransfer::restore_handles(const wire::SavedClientT& state) {
         inode.opens.count(*file);
         if (saved->attr) inode.opens.attr = to_attr(*saved->attr);
         if (saved->errc == 0) continue;
-        inode.unwritten.error = Status(static_cast<Errc>(saved->errc));
-        inode.unwritten.error_count = 1;
+        inode.errors.last = Status(static_cast<Errc>(saved->errc));
+        inode.errors.count = 1;
     }
     for (const auto& saved : state.handles) {
         Handle& file = *inodes.handle(saved->id);
         if (file.inode && saved->errc == 0)
-            file.errors_told = file.errors_shown = file.inode->unwritten.error_count;
+            file.errors_told = file.errors_shown = file.inode->errors.count;
     }
     if (session_ != 0) return;
     for (const auto& [ino, inode] : lost) {

@@ -11,7 +11,7 @@ constexpr Nanos kUnconfirmedMax = kSecond;
 }  // namespace
 
 bool EarlyAcks::Closed::is_settled() const {
-    return inode->unwritten.committed >= last_change ||
+    return inode->unwritten.committed() >= last_change ||
            (inode->held && inode->held->attr.nlink == 0);
 }
 
@@ -39,14 +39,14 @@ bool EarlyAcks::close_early(const Handle& file) {
     Unwritten& changes = file.inode->unwritten;
     const Deferred deferred = allowed();
     const bool is_new =
-        changes.mark == PendingMark::in_force && names_.cache().leased_under(file.ino);
+        changes.mark() == PendingMark::in_force && names_.cache().leased_under(file.ino);
     const bool appended =
-        deferred.sole_writer && changes.last_overwrite <= changes.committed &&
+        deferred.sole_writer && changes.has_only_appends() &&
         (file.flags & (OpenMode::kAppend | OpenMode::kTruncate)) == OpenMode::kAppend;
     if (!is_new && !appended && !planted_bug("client.every_close_early")) return false;
     if (!deferred.close || !keeps_up() || flusher_.has_failed_lately()) return false;
     if (changes.has_only_mark()) return true;
-    changes.closed_early = true;
+    changes.closed_early();
     closed_.push_back({file.inode, file.inode->last_change(), loop_.now()});
     return true;
 }

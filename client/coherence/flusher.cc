@@ -16,10 +16,7 @@
 namespace lumeofs::client {
 namespace {
 
-constexpr size_t kFullPiecesInFlight = 64;
 constexpr Nanos kAllocateAgain = 100 * kMillisecond;
-constexpr Nanos kEarlyFlushAfter = 200 * kMillisecond;  // for marked and closed files
-constexpr Nanos kFlushMargin = 1 * kSecond;  // a flush takes time: begin before kDirtyAgeMax
 
 }  // namespace
 
@@ -49,8 +46,7 @@ void Flusher::flush(const InodePtr& inode, bool data_only, StatusDone done) {
     if (inode->lost) return done(Status(Errc::io, "the session was ended"));
     skip_empty_commit(*inode);
     if (!inode->dirty() && !inode->lease.releasing()) return done(ok_status());
-    inode->unwritten.end_mark();
-    inode->unwritten.jobs.push_back({inode->last_change(), data_only, std::move(done)});
+    inode->unwritten.flush_requested(data_only, std::move(done));
     pump(inode);
     names_.log().hurry(names_.log().position_of(inode->ino));
 }
@@ -68,9 +64,7 @@ void Flusher::skip_empty_commit(Inode& inode) {
     Unwritten& changes = inode.unwritten;
     if (!changes.has_only_mark() || inode.busy() || !names_.log().cancel_pending_mark(inode.ino))
         return;
-    changes.end_mark();
-    changes.committed = inode.last_change();
-    changes.dirty_since = 0;
+    changes.cancel_mark();
 }
 
 bool Flusher::is_short_of_space() const {
@@ -80,17 +74,17 @@ bool Flusher::is_short_of_space() const {
 
 bool Flusher::send_ahead(const InodePtr& inode) {
     const Unwritten& changes = inode->unwritten;
-    if (inode->dirty() && !changes.committing && !inode->busy() && inode->lease.may_write() &&
+    if (inode->dirty() && !changes.committing() && !inode->busy() && inode->lease.may_write() &&
         inode->held->small() && !inode->held->moving.taken_back && meta_.lease_valid() &&
         goes_in_log(*inode))
         send_inline(inode, inode->last_change());
-    return !inode->dirty() || (changes.committing && changes.in_log == inode->last_change());
+    return !inode->dirty() || changes.is_all_in_log();
 }
 
 // A slot is quicker for whoever waits, unless it has to wait for the log all the same.
 bool Flusher::goes_in_log(const Inode& inode) const {
-    const bool unhurried = inode.opens.handles == 0 && inode.unwritten.jobs.empty();
-    return inode.unwritten.goes_with_names &&
+    const bool unhurried = inode.opens.handles == 0 && !inode.unwritten.is_awaited();
+    return inode.unwritten.goes_with_names() &&
            (unhurried || names_.log().position_of(inode.ino) != 0);
 }
 
@@ -104,58 +98,46 @@ uint64_t Flusher::write_back(const InodePtr& inode, T op, MetaDone done) {
     names_.log().note_version(inode->ino, inode->held->attr.version);
     names_.write_back_in_log(std::move(any), [inode, done = std::move(done)](MetaAnswer answer) {
         // A slot tries again for as long as it takes.
-        if (!answer.status.is_ok()) inode->unwritten.goes_with_names = false;
+        if (!answer.status.is_ok()) inode->unwritten.leave_log();
         done(std::move(answer));
     });
     const bool streams = inode->opens.handles > 0 && !inode->held->small();
     const bool is_awaited = !inode->waiters.empty() || !inode->readers.empty();
-    if (streams || is_awaited || inode->revoked || !inode->unwritten.jobs.empty())
+    if (streams || is_awaited || inode->revoked || inode->unwritten.is_awaited())
         names_.log().hurry(names_.log().end());
     return 0;
 }
 
-void Flusher::pump(const InodePtr& at) {
-    const InodePtr inode = at;
-    Unwritten& changes = inode->unwritten;
-    if (inode->lost || inode->lease.releasing() || changes.batch.failed) return;
-    if (inode->held && inode->held->moving.refused && changes.buffer.empty() &&
-        !changes.allocating) {
-        inode->stay_inline();
-    }
-    if (!inode->dirty() && !changes.jobs.empty()) finish_jobs(inode, changes.committed);
-    if (inode->lease.releasing()) return;  // a callback may have gone on
-    if (!meta_.lease_valid()) return;      // it goes on when our leases count again
-    if (inode->lease.forgotten()) return events_.need_lease(inode);
-    if (!inode->lease.writes()) return;
-    if (inode->held->moving.taken_back) return take_back(inode);
-    uint64_t target = inode->lease.winding() ? inode->last_change() : 0;
-    for (const FlushJob& job : changes.jobs) target = std::max(target, job.target);
-    if (inode->held->small()) {
-        if (target > changes.committed && !changes.committing) {
-            send_inline(inode, inode->last_change());
-        }
-        return;
-    }
-    if (changes.cutting) return;
-    // While an inline write is under way the move out must wait: slots keep no order.
-    if (inode->held->moving.under_way && changes.committing && !inode->held->grower) return;
-    if (changes.last_in_place > changes.committed && !inode->held->may_overwrite() &&
-        !planted_bug("client.overwrite_unannounced"))
-        return announce_overwrite(inode);
-    send_pieces(inode, target > changes.committed ? target : 0);
-    commit_if_due(inode);
+WriteBackFacts Flusher::facts_of(const Inode& inode) const {
+    WriteBackFacts facts = inode.write_back_facts();
+    facts.leases_count = meta_.lease_valid();
+    facts.memory_is_short = !room_waiters_.empty();
+    facts.now = loop_.now();
+    return facts;
 }
 
-void Flusher::send_pieces(const InodePtr& inode, uint64_t target) {
-    if (!inode->unwritten.parked.empty() && !inode->unwritten.allocating) allocate(inode);
-    if (batches_.advance(inode, target > 0)) return;
-    WriteBuffer& buffer = inode->unwritten.buffer;
-    while (buffer.pieces_in_flight() < kFullPiecesInFlight) {
-        auto piece = buffer.take_full();
-        if (!piece && target > 0 && buffer.has_room_for_short()) piece = buffer.take_any(target);
-        if (!piece) return;
-        send_piece(inode, *piece);
+void Flusher::pump(const InodePtr& at) {
+    const InodePtr inode = at;
+    for (;;) {
+        switch (inode->unwritten.next_step(facts_of(*inode))) {
+            case WriteBackStep::stay_inline: inode->stay_inline(); break;
+            case WriteBackStep::finish_jobs: finish_jobs(inode, inode->last_change()); break;
+            case WriteBackStep::wait: return;
+            case WriteBackStep::take_lease: return events_.need_lease(inode);
+            case WriteBackStep::return_chunks: return take_back(inode);
+            case WriteBackStep::send_inline: return send_inline(inode, inode->last_change());
+            case WriteBackStep::announce: return announce_overwrite(inode);
+            case WriteBackStep::send_pieces: send_pieces(inode); return commit_if_due(inode);
+        }
     }
+}
+
+void Flusher::send_pieces(const InodePtr& inode) {
+    Unwritten& changes = inode->unwritten;
+    const uint64_t due = changes.due(inode->lease.winding());
+    if (!changes.allocation.parked().empty() && !changes.allocation.under_way()) allocate(inode);
+    if (batches_.advance(inode, due > 0)) return;
+    while (const auto piece = changes.take_piece(due)) send_piece(inode, *piece);
 }
 
 ChunkPtr Flusher::writable_chunk(const Inode& inode, uint64_t offset, uint64_t length) const {
@@ -172,8 +154,8 @@ void Flusher::send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece)
     ChunkPtr chunk = writable_chunk(*inode, piece.offset, piece.data.size());
     if (!chunk) {
         if (write_early(inode, piece)) return;
-        inode->unwritten.parked.push_back(piece);
-        if (!inode->unwritten.allocating) allocate(inode);
+        inode->unwritten.allocation.park(piece);
+        if (!inode->unwritten.allocation.under_way()) allocate(inode);
         return;
     }
     chunks_.write(inode->ino,
@@ -182,7 +164,7 @@ void Flusher::send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece)
                   piece.data,
                   [this, inode, chunk, piece](const Result<WriteName>& reached) {
                       if (inode->reclaim != Reclaim::none) return;  // suspended
-                      if (reached.is_ok()) inode->unwritten.reached(*chunk, *reached);
+                      if (reached.is_ok()) inode->unwritten.chunks.reached(*chunk, *reached);
                       if (reached.code() == Errc::conflict && inode->held && !inode->lost)
                           return send_piece(inode, piece);
                       piece_done(inode, piece, reached.status());
@@ -193,19 +175,16 @@ void Flusher::piece_done(const InodePtr& inode,
                          const WriteBuffer::Piece& piece,
                          const Status& status) {
     if (!status.is_ok() && !inode->lost) events_.on_failure(*inode, status.code());
-    inode->unwritten.progressed_at = loop_.now();
-    inode->unwritten.buffer.finish(piece.offset);
-    Held* held = inode->held.get();
-    if (held != nullptr && !inode->lost) {
+    Held* held = inode->lost ? nullptr : inode->held.get();
+    const bool is_in_tail = held != nullptr && status.is_ok() && piece.end() > held->tail_start() &&
+                            !planted_bug("client.tail_not_kept");
+    inode->unwritten.piece_ended(piece, is_in_tail, loop_.now());
+    if (held != nullptr) {
         // Bytes that were fetched while the piece was under way may be from before it.
         held->cache.drop(piece.offset, piece.data.size());
         const bool moves = held->moving.under_way && held->is_inline;
         if (status.is_ok()) {
             held->written_end = std::max(held->written_end, piece.end());
-            if (piece.end() > held->tail_start() && !planted_bug("client.tail_not_kept")) {
-                inode->unwritten.tail.push_back(piece);
-                inode->unwritten.tail_bytes += piece.data.size();
-            }
         } else if (moves) {
             // The inline bytes from before must not be lost with it.
             held->moving.refused |= piece.offset < held->moving.size;
@@ -221,22 +200,21 @@ void Flusher::piece_done(const InodePtr& inode,
     }
     account(inode);
     // Only a commit frees the memory of the tail.
-    const bool commits = tail_bytes_ >= dirty_limit_ / 4 && !inode->unwritten.tail.empty() &&
-                         inode->unwritten.jobs.empty() && !inode->lease.winding();
+    const bool commits = tail_bytes_ >= dirty_limit_ / 4 && !inode->unwritten.tail().empty() &&
+                         !inode->unwritten.is_awaited() && !inode->lease.winding();
     commits ? flush(inode, true, [](const Status&) {}) : pump(inode);
 }
 
 void Flusher::suspend(Inode& inode, Reclaim reclaim) {
     inode.reclaim = std::max(inode.reclaim, reclaim);
-    inode.unwritten.parked.clear();
-    inode.unwritten.early = {};
+    inode.unwritten.allocation.cancel();
     chunks_.fail_writes(inode.ino);
 }
 
 // --- chunks for what has none
 
 void Flusher::allocate(const InodePtr& inode) {
-    const std::vector<WriteBuffer::Piece>& parked = inode->unwritten.parked;
+    const std::vector<WriteBuffer::Piece>& parked = inode->unwritten.allocation.parked();
     uint32_t first = parked.empty() ? 0 : UINT32_MAX;
     for (const auto& piece : parked) first = std::min(first, chunk_index(piece.offset));
     uint32_t count = 1;
@@ -246,7 +224,7 @@ void Flusher::allocate(const InodePtr& inode) {
         });
         if (more) ++count;
     }
-    inode->unwritten.allocating = true;
+    inode->unwritten.allocation.requested();
     wire::AllocateT op;
     op.ino = inode->ino.value;
     op.first = first;
@@ -256,7 +234,7 @@ void Flusher::allocate(const InodePtr& inode) {
     op.move_out_version = inode->held->is_inline ? inode->held->attr.version : 0;
     begin_early_writes(inode, &op);
     write_back(inode, op, [this, inode, asks = op.spares != 0](const MetaAnswer& answer) {
-        inode->unwritten.allocating = false;
+        inode->unwritten.allocation.answered();
         const EarlyWrites early = end_early_writes(inode, answer);
         if (asks) spares_.add(answer.reply.spares);
         on_allocated(inode, answer, early.chunk != nullptr);
@@ -293,28 +271,28 @@ void Flusher::on_allocated(const InodePtr& inode, const MetaAnswer& answer, bool
         held->moving.refused = true;
     }
     if (!held->is_inline) held->moving.refused = false;
-    std::vector<WriteBuffer::Piece>& parked = inode->unwritten.parked;
+    Allocation& allocation = inode->unwritten.allocation;
     bool progress = took_spare;
-    for (const auto& piece : std::exchange(parked, {})) {
+    for (const auto& piece : allocation.take_parked()) {
         if (writable_chunk(*inode, piece.offset, piece.data.size())) {
             progress = true;
             send_piece(inode, piece);
         } else if (answer.status.is_ok()) {
-            parked.push_back(piece);  // another chunk: the next request
+            allocation.park(piece);  // another chunk: the next request
         } else {
             piece_done(inode, piece, answer.status);
         }
     }
-    if (parked.empty() || progress) return pump(inode);
+    if (allocation.parked().empty() || progress) return pump(inode);
     if (outdated) return allocate(inode);
     // Answers have crossed: asked for again, but not at once, or it could go round for ever.
     LFS_LOG(warn,
             "inode {}: {} grants, and none for what was allocated; asking again",
             inode->ino.to_string(),
             grants.size());
-    inode->unwritten.allocating = true;
+    inode->unwritten.allocation.requested();
     loop_.at(loop_.now() + kAllocateAgain, [this, inode] {
-        inode->unwritten.allocating = false;
+        inode->unwritten.allocation.answered();
         pump(inode);
     });
 }
@@ -322,38 +300,12 @@ void Flusher::on_allocated(const InodePtr& inode, const MetaAnswer& answer, bool
 // --- commits
 
 void Flusher::commit_if_due(const InodePtr& inode) {
-    const Held& held = *inode->held;
-    const Unwritten& changes = inode->unwritten;
-    const bool winding = inode->lease.winding();
-    if (changes.committing || (changes.jobs.empty() && !winding)) return;
-    uint64_t covered = changes.committed;
-    for (const FlushJob& job : changes.jobs) {
-        if (changes.buffer.clean_up_to(job.target)) covered = std::max(covered, job.target);
-    }
-    // While several chunks are written at once, the tail could fill the memory before a job ends.
-    if (!room_waiters_.empty() && changes.tail_bytes >= kChunkSize / 4 && !changes.closed_early)
-        covered = std::max(covered, changes.buffer.last_clean());
-    if (changes.buffer.empty()) covered = inode->last_change();
-    const MovingOut& moving = held.moving;
-    if (moving.under_way && (moving.refused || covered < moving.change)) return;
-    const bool to_release = winding && !inode->exclusive && changes.buffer.empty();
-    if (covered <= changes.committed && !(to_release && held.ends_with_commit())) return;
-    const bool new_chunks = std::any_of(changes.chunks.begin(),
-                                        changes.chunks.end(),
-                                        [](const auto& one) { return one.second.first; });
-    const bool data_only = std::all_of(changes.jobs.begin(),
-                                       changes.jobs.end(),
-                                       [](const FlushJob& job) { return job.data_only; });
-    // The mtime, and how far the chunks have got, go with a later commit. The first one cannot
-    // wait: a previous holder recognises a conflict by the mtime.
-    const bool may_wait = data_only && held.mtime_committed && !new_chunks && !winding &&
-                          !moving.under_way && held.size == held.attr.size && !is_late(*inode);
-    if (may_wait) return finish_jobs(inode, covered);
-    send_commit(inode, covered);
+    const auto [kind, covered] = inode->unwritten.next_commit(facts_of(*inode));
+    if (kind == CommitStep::Kind::finish_jobs) finish_jobs(inode, covered);
+    if (kind == CommitStep::Kind::commit) send_commit(inode, covered);
 }
 
 void Flusher::announce_overwrite(const InodePtr& inode) {
-    if (inode->unwritten.committing) return;
     const Commit commit = begin_announcement(*inode);
     names_.write_back(commit.said, committed(inode, commit));
 }
@@ -361,7 +313,8 @@ void Flusher::announce_overwrite(const InodePtr& inode) {
 void Flusher::send_commit(const InodePtr& inode, uint64_t covered) {
     const Commit commit = begin_size_commit(*inode, covered, loop_.now());
     inode->release_request = write_back(inode, commit.said, committed(inode, commit));
-    inode->unwritten.in_log = inode->release_request == 0 && inode->held->small() ? covered : 0;
+    inode->unwritten.commit_logged(inode->release_request == 0 && inode->held->small() ? covered
+                                                                                       : 0);
 }
 
 void Flusher::send_inline(const InodePtr& inode, uint64_t covered) {
@@ -369,12 +322,12 @@ void Flusher::send_inline(const InodePtr& inode, uint64_t covered) {
     wire::WriteInlineT op;
     const Commit commit = begin_inline_commit(*inode, covered, loop_.now(), &op);
     inode->release_request = write_back(inode, std::move(op), committed(inode, commit));
-    inode->unwritten.in_log = inode->release_request == 0 ? covered : 0;
+    inode->unwritten.commit_logged(inode->release_request == 0 ? covered : 0);
 }
 
 MetaDone Flusher::committed(const InodePtr& inode, Commit commit) {
     return [this, inode, commit = std::move(commit)](const MetaAnswer& answer) {
-        inode->unwritten.committing = inode->unwritten.cutting = false;
+        inode->unwritten.commit_answered();
         if (inode->lost) return;
         if (inode->held) on_committed(inode, commit, answer);
         events_.on_progress(inode);
@@ -400,13 +353,14 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
     if (!ok) events_.on_failure(*inode, code);
     if (!ok) batches_.on_write_failed(inode);
     if (commit.announces) held.announced = held.mtime_committed = true;  // also if it is refused
-    if (!commit.partial || !ok) changes.committed = std::max(changes.committed, commit.covered);
+    if (!commit.partial || !ok) changes.commit_covered(commit.covered);
     drop_gathered(held.gathered, commit.gathered);
     // The next try after a refusal needs the lease: a later commit gives it back.
-    const bool refused = code == Errc::io && changes.refused(commit.said.written);
+    const bool refused = code == Errc::io && changes.chunks.refused(commit.said.written);
+    if (refused) changes.touch();  // metad has yet to hear of the other chunks
     const bool released = commit.said.release && !refused;
     if (ok) {
-        changes.told(commit.said);
+        changes.chunks.told(commit.said);
         held.mtime_committed |= commit.said.mtime != 0;
         held.layout.told(commit.said.written);
         if (commit.said.moved_out) {
@@ -428,13 +382,11 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
         // Our inline bytes are out of date: they are asked for anew.
         if (!refused && !released && held.is_inline) inode->lease.wind();
     }
-    changes.trim_tail(ok && inode->dirty() ? held.tail_start() : kFileSizeLimit);
-    changes.dirty_since = inode->dirty() ? std::max(changes.dirty_since, commit.sent_at) : 0;
-    changes.closed_early &= inode->dirty();
+    changes.commit_ended(ok ? held.tail_start() : kFileSizeLimit, commit.sent_at);
     if (refused) inode->lease.keep();
     if (released) events_.on_released(inode, ok);
     account(inode);
-    finish_jobs(inode, changes.committed);
+    finish_jobs(inode, changes.committed());
     pump(inode);
 }
 
@@ -454,49 +406,41 @@ void Flusher::commit_again(const InodePtr& inode, const Commit& commit, const Me
         held.adopt_layout(answer.reply);
         const InlineChange change = std::exchange(held.inline_change, {});
         const View bytes = View(held.inline_data).subspan(change.from, change.to - change.from);
-        inode->unwritten.buffer.write(change.from, Buffer::copy_of(bytes));
+        inode->unwritten.write(change.from, Buffer::copy_of(bytes));
     }
     pump(inode);
     inode->wake_readers();
 }
 
 void Flusher::finish_jobs(const InodePtr& inode, uint64_t done) {
-    std::vector<FlushJob> ready;
-    std::erase_if(inode->unwritten.jobs, [&](FlushJob& job) {
-        if (job.target > done && !inode->lost) return false;
-        ready.push_back(std::move(job));
-        return true;
-    });
+    const std::vector<FlushJob> ready = inode->unwritten.take_jobs(inode->lost ? UINT64_MAX : done);
     const Status status = inode->lost ? Status(Errc::io, "the session was ended") : ok_status();
-    for (FlushJob& job : ready) job.done(status);
+    for (const FlushJob& job : ready) job.done(status);
 }
 
 // Each handle will tell it (writer.cc).
 void Flusher::record_error(Inode& inode, const Status& status) {
-    const Status before = std::exchange(inode.unwritten.error, to_posix(status, "write-back"));
+    const Status before = std::exchange(inode.errors.last, to_posix(status, "write-back"));
     // A full cluster fails every piece of a file.
-    if (before.code() != inode.unwritten.error.code() ||
-        loop_.now() - inode.unwritten.error_logged_at >= kMinute) {
-        inode.unwritten.error_logged_at = loop_.now();
+    if (before.code() != inode.errors.last.code() ||
+        loop_.now() - inode.errors.logged_at >= kMinute) {
+        inode.errors.logged_at = loop_.now();
         LFS_LOG(
             error, "writing back inode {} failed: {}", inode.ino.to_string(), status.to_string());
     }
-    ++inode.unwritten.error_count;
+    ++inode.errors.count;
     ++writes_lost_;
     failed_until_ = loop_.now() + kMinute;
     last_failure_ = status.code();
-    inodes_.untold().note_data(inode.ino, inode.unwritten.error, inode.unwritten.closed_early);
-    if (inode.unwritten.closed_early) inode.unwritten.mark = PendingMark::kept;
+    inodes_.untold().note_data(inode.ino, inode.errors.last, inode.unwritten.was_closed_early());
+    inode.unwritten.failed();
 }
 
 // There were chunks for it, but no room in them. The leader drops them, with what was written
 // there: it takes no inline data from who moves it.
 void Flusher::take_back(const InodePtr& inode) {
-    if (inode->unwritten.committing) return;
     Held& held = *inode->held;
-    inode->unwritten.committing = true;
-    inode->unwritten.chunks.clear();
-    inode->unwritten.trim_tail(kFileSizeLimit);
+    inode->unwritten.chunks_return();
     held.layout.chunks.clear();
     held.written_end = held.attr.size;
     wire::PunchChunksT op;
@@ -504,7 +448,7 @@ void Flusher::take_back(const InodePtr& inode) {
     op.count = 1;
     op.truncate_generation = held.truncate_generation;
     names_.write_back(op, [this, inode](const MetaAnswer& answer) {
-        inode->unwritten.committing = false;
+        inode->unwritten.commit_answered();
         if (inode->lost) return;
         if (answer.reply.attr) inode->learn(*answer.reply.attr);
         const Errc code = answer.status.code();
@@ -538,11 +482,10 @@ void Flusher::borrow_from(CacheBudget& cache) {
 }
 
 void Flusher::account(const InodePtr& inode) {
-    Unwritten& changes = inode->unwritten;
-    const uint64_t memory = PageBatches::charged_memory(*inode);
-    dirty_bytes_ += memory - std::exchange(changes.accounted, memory);
-    tail_bytes_ += changes.tail_bytes - std::exchange(changes.tail_accounted, changes.tail_bytes);
-    if (inode->dirty() && changes.dirty_since == 0) changes.dirty_since = loop_.now();
+    const Unwritten::Charge growth =
+        inode->unwritten.recharge(PageBatches::charged_memory(*inode), loop_.now());
+    dirty_bytes_ += growth.buffer;
+    tail_bytes_ += growth.tail;
     if (inode->dirty()) changed_.insert(inode->ino);
     borrow_from(*inode->cache_budget);
     while (!room_waiters_.empty() && !full()) {
@@ -564,7 +507,7 @@ std::vector<InodePtr> Flusher::unwritten_files() {
     std::erase_if(changed_, [&](InodeId ino) {
         const InodePtr inode = inodes_.find(ino);
         if (inode && inode->dirty()) files.push_back(inode);
-        return !inode || (!inode->dirty() && inode->unwritten.dirty_since == 0);
+        return !inode || (!inode->dirty() && inode->unwritten.dirty_since() == 0);
     });
     return files;
 }
@@ -572,23 +515,17 @@ std::vector<InodePtr> Flusher::unwritten_files() {
 void Flusher::wait_for_room(Task task) {
     room_waiters_.push_back(std::move(task));
     for (const InodePtr& inode : unwritten_files()) {
-        const auto& jobs = inode->unwritten.jobs;
-        const bool under_way = !jobs.empty() && jobs.back().target == inode->last_change();
-        if ((!inode->unwritten.buffer.empty() || !inode->unwritten.tail.empty()) && !under_way)
+        const Unwritten& changes = inode->unwritten;
+        if ((!changes.buffer().empty() || !changes.tail().empty()) && !changes.is_all_awaited())
             flush(inode, true, [](const Status&) {});
     }
 }
 
-bool Flusher::is_late(const Inode& inode) const {
-    const Unwritten& changes = inode.unwritten;
-    const bool is_urgent = changes.closed_early || changes.mark == PendingMark::in_force;
-    const Nanos limit = is_urgent ? kEarlyFlushAfter : kDirtyAgeMax - kFlushMargin;
-    return changes.dirty_since != 0 && loop_.now() - changes.dirty_since >= limit;
-}
-
 void Flusher::flush_late() {
     for (const InodePtr& inode : unwritten_files()) {
-        if (!inode->dirty() || !inode->unwritten.jobs.empty() || !is_late(*inode)) continue;
+        if (!inode->dirty() || inode->unwritten.is_awaited() ||
+            !inode->unwritten.is_late(loop_.now()))
+            continue;
         flush(inode, [](const Status&) {});
     }
 }

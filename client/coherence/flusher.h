@@ -6,7 +6,7 @@
 //       file's version and times. Cached copies and backups notice the change even after a crash.
 //
 // All of it uses reserved slots and waits for no recall, as recalls wait for it [29]. pump() is
-// called whenever something has changed, and does what can be done. The lease is not its business:
+// called after every event, and carries out Unwritten::next_step(). The lease is not its business:
 // it says when it needs one, and what has become of a commit that was to give it back.
 // single-thread: the loop.
 #pragma once
@@ -88,7 +88,8 @@ public:
     uint64_t writes_lost() const { return writes_lost_; }
 
 private:
-    void send_pieces(const InodePtr& inode, uint64_t target);
+    WriteBackFacts facts_of(const Inode& inode) const;
+    void send_pieces(const InodePtr& inode);
     void send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece);
     void piece_done(const InodePtr& inode, const WriteBuffer::Piece& piece, const Status& status);
     void allocate(const InodePtr& inode);
@@ -109,7 +110,6 @@ private:
     uint64_t write_back(const InodePtr& inode, T op, MetaDone done);
 
     void commit_if_due(const InodePtr& inode);
-    bool is_late(const Inode& inode) const;
     void announce_overwrite(const InodePtr& inode);
     void send_commit(const InodePtr& inode, uint64_t covered);
     void send_inline(const InodePtr& inode, uint64_t covered);

@@ -171,7 +171,7 @@ void Leases::fail_waiters(Inode& inode, const Status& status) {
 void Leases::acquire(const InodePtr& inode) {
     if (!inode->lease.may_ask()) return;
     const bool in_doubt =
-        inode->unwritten.committing || inode->unwritten.allocating || inode->resizing;
+        inode->unwritten.committing() || inode->unwritten.allocation.under_way() || inode->resizing;
     if (inode->reclaim != Reclaim::none && in_doubt) return;
     inode->lease.ask();
     wire::AcquireLeaseT op;
@@ -250,7 +250,7 @@ void Leases::tick() {
         if (inode->lease.shared() && inode->lease.may_write()) shared.push_back(inode);
     }
     for (const InodePtr& inode : shared) {
-        if (inode->busy() || !inode->unwritten.jobs.empty()) continue;
+        if (inode->busy() || inode->unwritten.is_awaited()) continue;
         const Nanos idle = loop_.now() - std::max(inode->use.written_at, inode->use.granted_at);
         if (inode->dirty()) {
             if (idle > kSharedFlushAfter) flusher_.flush(inode, [](const Status&) {});
@@ -271,8 +271,8 @@ void Leases::after_turn(const wire::RecallT& recall, const Task& obey) {
     const Nanos pause = std::max(kWriterIdle, (use.written_at - use.granted_at) / 2);
     const Nanos until = std::min(use.turn_until, use.written_at + pause);
     const bool buffers = inode->lease.may_write() && inode->dirty() &&
-                         inode->unwritten.jobs.empty() &&
-                         inode->unwritten.buffer.bytes() < WriteBuffer::kPieceBytes;
+                         !inode->unwritten.is_awaited() &&
+                         inode->unwritten.buffer().bytes() < WriteBuffer::kPieceBytes;
     if (!buffers || loop_.now() >= until) return obey();
     wire::RecallT rest = recall;
     if (rest.look != 0 && may_show(*inode)) show(*inode, std::exchange(rest.look, 0));
@@ -437,7 +437,7 @@ void Leases::on_lost(InodeId ino) {
     const InodePtr inode = inodes_.find(ino);
     if (!inode || inode->reclaim != Reclaim::none) return;
     const bool beyond_buffer = inode->exclusive || inode->may_store();
-    if (!inode->dirty() && !inode->unwritten.committing && !beyond_buffer &&
+    if (!inode->dirty() && !inode->unwritten.committing() && !beyond_buffer &&
         !inode->lease.forgotten()) {
         inode->end_lease();
         inode->wake_readers();
@@ -487,12 +487,11 @@ bool Leases::append_again(const InodePtr& inode, const wire::MetaReplyT& grant) 
     Unwritten& changes = inode->unwritten;
     const Held& old = *inode->held;
     if (!inode->lease.shared() || inode->reclaim != Reclaim::buffered ||
-        changes.last_overwrite > changes.committed || old.size <= old.attr.size ||
-        old.gathered != SetAttrs{})
+        !changes.has_only_appends() || old.size <= old.attr.size || old.gathered != SetAttrs{})
         return false;
     const uint64_t start = old.attr.size, length = old.size - start;
     changes.requeue(old.tail_start());
-    std::vector<WriteBuffer::Piece> pieces = changes.buffer.overlay(start, length);
+    std::vector<WriteBuffer::Piece> pieces = changes.buffer().overlay(start, length);
     if (old.small() && old.inline_data.size() == old.size)
         pieces = {{start, Buffer::copy_of(View(old.inline_data).subspan(start))}};
     uint64_t found = 0;
@@ -505,7 +504,7 @@ bool Leases::append_again(const InodePtr& inode, const wire::MetaReplyT& grant) 
     inode->adopt_grant(grant, !grant.sole_opener);
     for (const WriteBuffer::Piece& piece : pieces)
         inode->write(inode->held->size, piece.data, meta_.cluster_now());
-    for (FlushJob& job : changes.jobs) job.target = inode->last_change();
+    changes.retarget_jobs();
     flusher_.account(inode);
     flusher_.flush(inode, [](const Status&) {});
     return true;

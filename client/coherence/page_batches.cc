@@ -13,8 +13,9 @@ constexpr int kBatchAllocationsMax = 8;
 
 bool has_page_batch(const Inode& inode) {
     const Unwritten& changes = inode.unwritten;
-    return changes.batch.last_page > changes.committed && inode.held &&
-           inode.held->size <= kMaxIoBytes && !changes.buffer.clean_up_to(changes.batch.last_page);
+    return inode.page_batch.last_page > changes.committed() && inode.held &&
+           inode.held->size <= kMaxIoBytes &&
+           !changes.buffer().clean_up_to(inode.page_batch.last_page);
 }
 
 // A sweep needs the lease and all page locks, whose holders may be waiting for this write-back.
@@ -26,13 +27,13 @@ bool can_await_sweep(const Inode& inode) {
 }  // namespace
 
 uint64_t PageBatches::charged_memory(const Inode& inode) {
-    const bool is_exempt = inode.unwritten.batch.needs_sweep && has_page_batch(inode);
-    return is_exempt ? 0 : inode.unwritten.buffer.memory();
+    const bool is_exempt = inode.page_batch.needs_sweep && has_page_batch(inode);
+    return is_exempt ? 0 : inode.unwritten.buffer().memory();
 }
 
 bool PageBatches::advance(const InodePtr& inode, bool is_due) {
-    PageBatch& batch = inode->unwritten.batch;
-    WriteBuffer& buffer = inode->unwritten.buffer;
+    PageBatch& batch = inode->page_batch;
+    const WriteBuffer& buffer = inode->unwritten.buffer();
     if (batch.reading) return true;
     const bool has_batch = has_page_batch(*inode);
     if (!has_batch || batch.base_serial != inode->serial) batch.base = {};
@@ -48,14 +49,14 @@ bool PageBatches::advance(const InodePtr& inode, bool is_due) {
         return true;
     }
     batch.allocations = 0;
-    events_.send(inode, buffer.take_joined(std::exchange(batch.base, {})));
+    events_.send(inode, inode->unwritten.take_joined(std::exchange(batch.base, {})));
     return true;
 }
 
 void PageBatches::read_base(const InodePtr& inode, DataRange span) {
-    PageBatch& batch = inode->unwritten.batch;
+    PageBatch& batch = inode->page_batch;
     const Layout& layout = inode->held->layout;
-    if (inode->unwritten.allocating) return;
+    if (inode->unwritten.allocation.under_way()) return;
     // Unlike a query, an allocation never waits for a recall [29].
     if (!layout.knows(0, 0))
         return ++batch.allocations > kBatchAllocationsMax ? fail(inode) : events_.allocate(inode);
@@ -66,10 +67,10 @@ void PageBatches::read_base(const InodePtr& inode, DataRange span) {
         return inode->serial == serial && inode->reclaim == Reclaim::none;
     };
     const auto finish = [=, this](const Result<Buffer>& bytes) {
-        inode->unwritten.batch.reading = false;
+        inode->page_batch.reading = false;
         if (is_current()) {
             if (!bytes && bytes.code() != Errc::noent) return fail(inode);
-            if (bytes) inode->unwritten.batch.base = {span.offset, *bytes};
+            if (bytes) inode->page_batch.base = {span.offset, *bytes};
             if (!bytes) inode->void_data();  // a copy has replaced the chunk
         }
         events_.resume(inode);
@@ -86,11 +87,11 @@ void PageBatches::read_base(const InodePtr& inode, DataRange span) {
 }
 
 void PageBatches::on_write_failed(const InodePtr& inode) {
-    if (inode->unwritten.batch.last_page > inode->unwritten.committed) fail(inode);
+    if (inode->page_batch.last_page > inode->unwritten.committed()) fail(inode);
 }
 
 void PageBatches::fail(const InodePtr& inode) {
-    if (inode->lost || std::exchange(inode->unwritten.batch.failed, true)) return;
+    if (inode->lost || std::exchange(inode->page_batch.failed, true)) return;
     LFS_LOG(error,
             "mapped pages of the locked inode {} could not be written: its handles fail",
             inode->ino.to_string());

@@ -376,7 +376,7 @@ void Pages::abandon(const InodePtr& inode) {
 }
 
 void Pages::end_batch(const InodePtr& inode) {
-    if (!std::exchange(inode->unwritten.batch.needs_sweep, false)) return;
+    if (!std::exchange(inode->page_batch.needs_sweep, false)) return;
     flusher_.account(inode);
     flusher_.pump(inode);
 }

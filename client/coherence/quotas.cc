@@ -182,7 +182,7 @@ void Quotas::commit_if_due(const InodePtr& inode) {
         if (account.uncommitted >= kUncommittedMax / 2) due.merge(growing);
     }
     for (const auto& [ino, file] : due) {
-        if (file->unwritten.jobs.empty()) flusher_.flush(file, [](const Status&) {});
+        if (!file->unwritten.is_awaited()) flusher_.flush(file, [](const Status&) {});
     }
 }
 

@@ -5,14 +5,13 @@
 #include "common/base/inode_flags.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/bounds.h"
-#include "common/wire/write_name.h"
 
 namespace lumeofs::client {
 namespace {
 
-Commit begin_commit(Inode& inode, uint64_t covered, bool release, Nanos now) {
+Commit begin_commit(Inode& inode, uint64_t covered, bool release, Nanos now, bool cuts = false) {
     const Held& held = *inode.held;
-    inode.unwritten.committing = true;
+    inode.unwritten.commit_sent(cuts);
     if (release) inode.lease.release();
     Commit commit;
     commit.covered = covered;
@@ -23,8 +22,7 @@ Commit begin_commit(Inode& inode, uint64_t covered, bool release, Nanos now) {
     commit.said.truncate_generation = held.truncate_generation;
     commit.said.ctime_ns = held.ctime_ns();
     commit.said.release = release;
-    commit.said.data_pending = inode.unwritten.mark == PendingMark::kept;
-    inode.unwritten.end_mark();
+    commit.said.data_pending = inode.unwritten.mark() == PendingMark::kept;
     commit.said.partial_lease = inode.lease.partial();
     if (held.gathered != SetAttrs{}) {
         commit.said.attrs = std::make_unique<wire::SetAttrT>(to_wire(inode.ino, held.gathered));
@@ -49,15 +47,16 @@ void drop_gathered(SetAttrs& gathered, const SetAttrs& sent) {
 
 Commit begin_size_commit(Inode& inode, uint64_t covered, Nanos now) {
     const Held& held = *inode.held;
-    Unwritten& changes = inode.unwritten;
-    const bool all = changes.buffer.empty();
+    const Unwritten& changes = inode.unwritten;
+    const bool all = changes.buffer().empty();
     // More chunks than one command may name [40]: a commit for each part of them goes ahead, and
     // only the one that names the last makes anything visible.
     const size_t most = planted_bug("ns.commands_unbounded") ? SIZE_MAX : kMaxWrittenPerCommit;
     const bool partial = changes.chunks.size() > most;
     const bool release = !partial && inode.lease.winding() && !inode.exclusive && all &&
                          covered == inode.last_change();
-    Commit commit = begin_commit(inode, covered, release, now);
+    const bool cuts = held.tail_failed && all && !partial;
+    Commit commit = begin_commit(inode, covered, release, now, cuts);
     commit.partial = partial;
     wire::CommitWriteT& op = commit.said;
     // Never beyond what was written: bytes whose write failed would be asked for as growth to which
@@ -71,12 +70,8 @@ Commit begin_size_commit(Inode& inode, uint64_t covered, Nanos now) {
     op.incomplete = grows && (!all || partial);
     op.data_pending |= partial;
     op.moved_out = held.moving.under_way && !partial;
-    op.cut = changes.cutting = held.tail_failed && all && !partial;
-    for (const auto& [chunk, one] : changes.chunks) {
-        if (op.written.size() == most) break;
-        op.written.emplace_back(chunk, one.since.value, to_wire(one.reached));
-        op.blocks.push_back(one.blocks);
-    }
+    op.cut = cuts;
+    changes.chunks.put(&op, most);
     return commit;
 }
 
@@ -102,7 +97,7 @@ Commit begin_inline_commit(Inode& inode, uint64_t covered, Nanos now, wire::Writ
 
 Commit begin_announcement(Inode& inode) {
     const Unwritten& changes = inode.unwritten;
-    Commit commit = begin_commit(inode, changes.committed, false, changes.dirty_since);
+    Commit commit = begin_commit(inode, changes.committed(), false, changes.dirty_since());
     commit.partial = commit.announces = true;
     commit.said.incomplete = (inode.held->attr.flags & InodeFlags::kIncomplete) != 0;
     if (!inode.held->mtime_changed) commit.said.mtime = 0;

@@ -35,12 +35,39 @@ void Opens::answered() {
     next();
 }
 
+WriteBackFacts Inode::write_back_facts() const {
+    using State = WriteBackFacts::Lease;
+    WriteBackFacts facts;
+    facts.is_halted = lost || lease.releasing() || page_batch.failed;
+    facts.lease = lease.forgotten() ? State::forgotten
+                  : !lease.writes() ? State::none
+                  : lease.winding() ? State::winding
+                                    : State::held;
+    facts.is_exclusive = exclusive;
+    if (!held) return facts;
+    facts.is_small = held->small();
+    facts.has_chunks = held->grower;
+    facts.move_out_change = held->moving.under_way ? held->moving.change : 0;
+    facts.move_refused = held->moving.refused;
+    facts.has_unused_chunks = held->moving.taken_back;
+    facts.may_overwrite = held->may_overwrite();
+    facts.mtime_committed = held->mtime_committed;
+    facts.size_committed = held->size == held->attr.size;
+    facts.ends_with_commit = held->ends_with_commit();
+    return facts;
+}
+
+void Inode::note_writer(int32_t pid, const std::optional<CopyOwner>& user) {
+    if (!dirty() || unwritten.has_only_mark()) writers.clear();
+    writers.add(pid, user);
+}
+
 void Inode::adopt_grant(const wire::MetaReplyT& reply, bool shared) {
     // Our changes stay; what was committed may have changed.
     const bool again = lease.forgotten() && dirty();
     const bool was_partial = lease.partial();
     lease.granted(reply.lease, shared, ChunkSpan::of(reply));
-    if (lease.partial()) unwritten.goes_with_names = false;
+    if (lease.partial()) unwritten.leave_log();
     if (!again) {
         LFS_ASSERT(!dirty());
         held = std::make_unique<Held>(cache_budget);
@@ -98,7 +125,7 @@ void Inode::wake_readers() {
 Attr Inode::overlaid(Attr attr) const {
     if (held && dirty()) {
         const Attr theirs = attr;
-        held->lay_over(unwritten.untold_bytes(), &attr);
+        held->lay_over(unwritten.buffer().bytes() + unwritten.chunks.untold_bytes(), &attr);
         if (lease.partial()) {
             attr.size = std::max(attr.size, theirs.size);
             attr.mtime = std::max(attr.mtime, theirs.mtime);
@@ -117,10 +144,10 @@ void Inode::write(uint64_t offset, const Buffer& data, int64_t now_ns) {
         held->inline_change.add({offset, end});
         unwritten.touch();
     } else {
-        unwritten.buffer.write(offset, data);
-        if (offset < held->tail_start()) unwritten.last_in_place = last_change();
+        unwritten.write(offset, data);
+        if (offset < held->tail_start()) unwritten.was_in_place();
     }
-    unwritten.salvaged = false;
+    unwritten.changed_since_salvage();
     held->cache.drop(offset, data.size());
     held->size = std::max(held->size, end);
     held->modified(now_ns);
@@ -129,7 +156,7 @@ void Inode::write(uint64_t offset, const Buffer& data, int64_t now_ns) {
 void Inode::move_out() {
     const uint64_t length = std::min<uint64_t>(held->inline_data.size(), held->size);
     const View bytes = View(held->inline_data).first(length);
-    if (length > 0) unwritten.buffer.write(0, Buffer::copy_of(bytes));
+    if (length > 0) unwritten.write(0, Buffer::copy_of(bytes));
     unwritten.touch();
     held->moving.under_way = true;
     held->moving.size = held->size;
@@ -165,8 +192,8 @@ std::string Inode::describe() const {
     flag(lease.releasing(), "releasing");
     flag(lease.busy(), "busy");
     flag(exclusive, "exclusive");
-    flag(unwritten.committing, "committing");
-    flag(unwritten.allocating, "allocating");
+    flag(unwritten.committing(), "committing");
+    flag(unwritten.allocation.under_way(), "allocating");
     flag(held && held->moving.under_way, "moving out");
     flag(dirty(), "dirty");
     flag(pages.phase != KernelPages::Phase::open, "taking pages back");
@@ -174,9 +201,9 @@ std::string Inode::describe() const {
     count(opens.handles, "handles");
     count(opens.pending, "pending");
     count(waiters.size(), "waiters");
-    count(unwritten.jobs.size(), "jobs");
-    count(unwritten.parked.size(), "parked pieces");
-    count(unwritten.buffer.pieces_in_flight(), "pieces in flight");
+    flag(unwritten.is_awaited(), "awaited");
+    count(unwritten.allocation.parked().size(), "parked pieces");
+    count(unwritten.buffer().pieces_in_flight(), "pieces in flight");
     count(opens.waiting.size() + (opens.asking ? 1 : 0), "requests about opens");
     return text;
 }

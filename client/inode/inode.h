@@ -22,6 +22,7 @@
 #include "client/inode/held.h"
 #include "client/inode/lease.h"
 #include "client/inode/unwritten.h"
+#include "client/inode/writers.h"
 #include "common/env/loop.h"
 
 namespace lumeofs::client {
@@ -132,6 +133,23 @@ struct KernelPages {
     bool has_stores = false;     // the kernel has written a mapped page back
 };
 
+// Mapped pages that must reach the cluster together (coherence/page_batches.h).
+struct PageBatch {
+    uint64_t last_page = 0;    // the number of its change
+    bool needs_sweep = false;  // the kernel may have further pages of the batch
+    bool failed = false;       // nothing more may be written
+    bool reading = false;      // the base
+    int allocations = 0;
+    WriteBuffer::Piece base;  // the chunk's bytes, for the gaps between the pages
+    uint64_t base_serial = 0;
+};
+
+struct WriteErrors {
+    uint32_t count = 0;  // each handle tells the newest (writer.cc)
+    Status last;
+    Nanos logged_at = 0;
+};
+
 // The write lease was lost with changes pending, and is being taken again (leases.h).
 enum class Reclaim : uint8_t {
     none,
@@ -156,7 +174,10 @@ struct Inode {
     LeaseUse use;
     std::unique_ptr<Held> held;  // while the lease is held, or taken again
     Unwritten unwritten;
+    Writers writers;
+    WriteErrors errors;
     KernelPages pages;
+    PageBatch page_batch;
 
     uint64_t serial = 0;  // rises when the data known here is void: what is fetched is not kept
     std::list<LeaseWaiter> waiters;
@@ -171,14 +192,14 @@ struct Inode {
 
     void wake_readers();
     bool dirty() const { return unwritten.dirty(); }
-    uint64_t last_change() const { return unwritten.buffer.last_write(); }
+    uint64_t last_change() const { return unwritten.last_change(); }
     // Only a commit ends it.
     bool unsaved() const {
-        return dirty() || unwritten.committing || (held && held->ends_with_commit());
+        return dirty() || unwritten.committing() || (held && held->ends_with_commit());
     }
     // Its lease is about to change, or an operation counts on it: nobody else may touch it. All
     // work that makes it busy ends in Leases::advance().
-    bool busy() const { return lease.busy() || exclusive || unwritten.committing; }
+    bool busy() const { return lease.busy() || exclusive || unwritten.committing(); }
     // Its writer has lost data that it may have closed. While it is dirty, that writer is here.
     bool lacks_data() const { return (shown().flags & InodeFlags::kDataPending) != 0; }
     bool idle() const {
@@ -197,6 +218,10 @@ struct Inode {
         const ChunkSpan needed = waiters.empty() ? ChunkSpan{} : waiters.front().span;
         return lease.next({lost, exclusive, !waiters.empty(), unsaved(), needed});
     }
+
+    // Leaves the facts of the mount at their defaults.
+    WriteBackFacts write_back_facts() const;
+    void note_writer(int32_t pid, const std::optional<CopyOwner>& user);  // before its write
 
     // The reply of Open, Make or AcquireLease gave us the lease.
     void adopt_grant(const wire::MetaReplyT& reply, bool shared);
@@ -243,8 +268,8 @@ struct Handle {
     InodeId ino;
     uint32_t flags = 0;  // OpenMode
     HandleId id = 0;
-    int32_t opener = 0;            // pid
-    std::optional<Author> author;  // unknown after a handover, and with `idmap`
+    int32_t opener = 0;              // pid
+    std::optional<CopyOwner> owner;  // unknown after a handover, and with `idmap`
     bool writer = false;
     bool cached = false;  // reads go through the kernel's pages
     // How many failures of write-back an fsync has told, and how many a write has shown.

@@ -16,7 +16,7 @@ Inodes::~Inodes() {
     // An inode and its waiters keep each other alive: break the cycle.
     auto drop_waiters = [](Inode& inode) {
         inode.waiters.clear();
-        inode.unwritten.jobs.clear();
+        inode.unwritten.take_jobs(UINT64_MAX);
         inode.opens.waiting.clear();
         inode.readers.clear();
         inode.pages = {};

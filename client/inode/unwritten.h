@@ -1,20 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
-// Unwritten: changes of one file that the cluster does not have yet, who waits for them, and what
-// is on its way there.
+// Unwritten: the write-back of one file, as a state machine. Flusher reports the events, and
+// carries out next_step().
 //
-// Changes are numbered: buffer.last_write() counts every local one (touch() one without bytes),
-// `committed` is the highest that the leader has confirmed, and the file is dirty while they
-// differ. Outlives the lease: bytes may still be on their way to a chunkd when it has gone.
-// Guarded by its inode.
+//   write --> buffer --take_piece--> chunkds --piece_ended--> tail --commit_ended--> committed
+//                         |   ^
+//                         v   |
+//                       allocation          (a piece whose chunk is not granted yet)
+//
+// A small file has no pieces: its bytes go to the leader with the commit.
+//
+// Changes are numbered from 1, with or without bytes. The file is dirty until the leader has
+// confirmed the last one. At most one commit is under way. The state outlives the lease, because
+// pieces may still be in flight when that ends. Pure; guarded by its inode.
 #pragma once
 
-#include <map>
+#include <algorithm>
+#include <optional>
 #include <vector>
 
 #include "client/base/types.h"
+#include "client/inode/allocation.h"
 #include "client/inode/write_buffer.h"
-#include "client/rpc/chunk_client.h"
-#include "common/wire/messages.h"
+#include "client/inode/written_chunks.h"
 
 namespace lumeofs::client {
 
@@ -25,47 +32,6 @@ struct FlushJob {
     StatusDone done;
 };
 
-// A chunk that was written to since a commit named it. Metad must hear of each within kDirtyAgeMax:
-// by how far it has got it tells, later, whether its copies are whole.
-struct ChunkReach {
-    // Later than any write: metad has refused the older ones, and there are none since.
-    static constexpr Epoch kNoneCounts{UINT64_MAX};
-
-    bool first = false;  // metad does not know yet that it holds data
-    Epoch since;         // of the oldest write that counts
-    WriteName reached;
-    uint32_t blocks = 0, blocks_told = 0;
-};
-
-// Writes to a spare chunk that the leader has not yet given to the file (I33).
-struct EarlyWrites {
-    struct Answered {
-        WriteBuffer::Piece piece;  // still in flight for the buffer
-        Result<WriteName> reached;
-    };
-
-    ChunkPtr chunk;  // null: there are none
-    std::vector<Answered> answered;
-};
-
-// Mapped pages that must reach the cluster together (coherence/page_batches.h).
-struct PageBatch {
-    uint64_t last_page = 0;    // the number of its change
-    bool needs_sweep = false;  // the kernel may have further pages of the batch
-    bool failed = false;       // nothing more may be written
-    bool reading = false;      // the base
-    int allocations = 0;
-    WriteBuffer::Piece base;  // the chunk's bytes, for the gaps between the pages
-    uint64_t base_serial = 0;
-};
-
-// The user who opened a file for writing. A recovery copy belongs to that user.
-struct Author {
-    uint32_t uid = 0;
-    uint32_t gid = 0;
-    bool may_read = false;
-};
-
 // The states of a file that was created with InodeFlags::kDataPending.
 enum class PendingMark : uint8_t {
     ending,    // the next complete commit clears the mark, if there is one
@@ -73,64 +39,157 @@ enum class PendingMark : uint8_t {
     kept,      // data was lost after such a close, or SetAttrs::data_pending was set
 };
 
-// Unwritten is large on purpose: it is the whole write-back state of a file.
-struct Unwritten {
-    WriteBuffer buffer;
-    uint64_t committed = 0;
-    uint64_t last_overwrite = 0;  // the last write that was not an append
-    uint64_t last_in_place = 0;   // the last write to committed bytes of a chunk
-    bool salvaged = false;        // all its bytes were passed on for a recovery copy
-    PendingMark mark = PendingMark::ending;
-    Nanos dirty_since = 0;
-    Nanos progressed_at = 0;                // when a chunkd last answered a write
-    uint64_t accounted = 0;                 // of its bytes, in the sum of all files
-    std::map<uint64_t, ChunkReach> chunks;  // by id
+// The state of the lease, the file and the mount on which a step depends.
+struct WriteBackFacts {
+    enum class Lease : uint8_t { none, forgotten, held, winding };
 
-    std::vector<FlushJob> jobs;
-    bool committing = false;
-    bool cutting = false;  // that commit cuts the file: nothing may be written before its answer
-    bool allocating = false;
-    std::vector<WriteBuffer::Piece> parked;  // in flight for the buffer, waiting for a chunk
-    EarlyWrites early;
-    PageBatch batch;
-    uint32_t error_count = 0;  // each handle tells the newest (writer.cc)
-    Status error;
-    Nanos error_logged_at = 0;
-    bool closed_early = false;     // a close has not waited for these changes
-    bool goes_with_names = false;  // its write-backs may travel in the name log
-    uint64_t in_log = 0;           // the changes up to here stand in it, or did
+    bool is_halted = false;     // the file is lost, or a commit is returning its lease
+    bool leases_count = true;   // those of the session
+    Lease lease = Lease::held;  // the write lease
+    bool is_exclusive = false;  // an operation needs the lease until it ends
 
-    // Pieces that the chunkds have, but beyond the committed size. Oldest first.
-    std::vector<WriteBuffer::Piece> tail;
-    uint64_t tail_bytes = 0;
-    uint64_t tail_accounted = 0;
+    bool is_small = false;    // its bytes are inline
+    bool has_chunks = false;  // granted for growth
+    uint64_t move_out_change =
+        0;  // that moves the inline bytes to a chunk; 0: no move is under way
+    bool move_refused = false;
+    bool has_unused_chunks = false;  // of a refused move
 
-    std::vector<int32_t> writers;  // process IDs since the file was last clean; 0: unknown
+    bool may_overwrite = false;  // a commit has announced it (A5)
+    bool mtime_committed = false;
+    bool size_committed = true;
+    bool ends_with_commit = false;  // the lease cannot be returned without one
 
-    std::optional<Author> author;  // since then; unset if unknown, or if there are several
-    void note_writer(int32_t pid, const std::optional<Author>& user);  // before its write
-    void trim_tail(uint64_t start);  // forgets the bytes before this offset
+    bool memory_is_short = false;
+    Nanos now = 0;
+};
+
+enum class WriteBackStep : uint8_t {
+    wait,
+    stay_inline,    // give up the move to a chunk
+    finish_jobs,    // nothing is left to write
+    take_lease,     // again
+    return_chunks,  // of a refused move
+    send_inline,
+    announce,     // overwrites (A5)
+    send_pieces,  // and then follow next_commit()
+};
+
+struct CommitStep {
+    enum class Kind : uint8_t { wait, finish_jobs, commit };
+
+    Kind kind = Kind::wait;
+    uint64_t covered = 0;  // the chunkds have all changes up to this one
+
+    bool operator==(const CommitStep&) const = default;
+};
+
+class Unwritten {
+public:
+    using Piece = WriteBuffer::Piece;
+
+    // The memory that counts towards the mount's limit.
+    struct Charge {
+        uint64_t buffer = 0;
+        uint64_t tail = 0;
+    };
+
+    // --- decisions
+    WriteBackStep next_step(const WriteBackFacts& facts) const;
+    CommitStep next_commit(const WriteBackFacts& facts) const;
+    uint64_t due(bool winding) const;  // the last change that is awaited; 0: none
+    bool is_late(Nanos now) const;     // it is to be written although nobody waits
+
+    // --- events from programs
+    void created(bool in_log) { goes_with_names_ = in_log; }
+    void mark_pending();  // the creation has set InodeFlags::kDataPending
+    void keep_mark() { mark_ = PendingMark::kept; }
+    void end_mark() { mark_ = PendingMark::ending; }
+    void cancel_mark();  // the creation goes without it. Requires: has_only_mark().
+    void write(uint64_t offset, const Buffer& data) { buffer_.write(offset, data); }
+    void touch() { buffer_.write(0, {}); }  // a change without bytes
+    void was_no_append() { last_overwrite_ = last_change(); }
+    void was_in_place() { last_in_place_ = last_change(); }  // it changed committed bytes
+    void closed_early() { closed_early_ = true; }
+    void flush_requested(bool data_only, StatusDone done);
+
+    // --- events of pieces
+    std::optional<Piece> take_piece(uint64_t due);
+    Piece take_joined(const Piece& base) { return buffer_.take_joined(base); }
+    void piece_ended(const Piece& piece, bool is_in_tail, Nanos now);
+
+    // --- events of commits
+    void commit_sent(bool cuts);
+    void commit_logged(uint64_t covered) { in_log_ = covered; }  // 0: it went past the name log
+    void commit_answered() { commit_ = Request::none; }
+    void commit_covered(uint64_t covered);
+    void commit_ended(uint64_t tail_start, Nanos sent_at);  // it is not repeated
+    void chunks_return();                                   // a request like a commit
+    void leave_log() { goes_with_names_ = false; }
+    std::vector<FlushJob> take_jobs(uint64_t up_to);
+
+    // --- events of failures
+    void failed();
+    bool take_for_salvage();  // false: its bytes were taken, and nothing was written since
+    void changed_since_salvage() { salvaged_ = false; }
     // Everything that is not committed must be written again. Requires: no piece is being sent.
     void requeue(uint64_t tail_start);
-    bool dirty() const { return committed != buffer.last_write(); }
-    // The mark counts as the first change, so that every flush clears it.
-    bool has_only_mark() const { return mark == PendingMark::in_force && buffer.last_write() == 1; }
-    void end_mark() {
-        if (mark == PendingMark::in_force) mark = PendingMark::ending;
-    }
-    // A local change without bytes.
-    void touch() { buffer.write(0, {}); }
-    // Nobody will take the changes any more.
-    void discard();
-    uint64_t untold_bytes() const;  // that the file will take beyond those that metad counts
+    void discard();        // nobody will take the changes any more
+    void retarget_jobs();  // the changes were made anew
 
-    // A chunk was written to.
-    void reached(ChunkRef& chunk, const WriteName& name);
-    // Metad has heard of these. Writes that came while the commit was under way go with the next.
-    void told(const wire::CommitWriteT& commit);
-    // Metad has refused a commit, as one of these chunks has gone on without our writes; which one,
-    // it does not say. The program is told, once, and later writes count. False: that was not it.
-    bool refused(const std::vector<wire::ChunkWritten>& written);
+    // After any event. Returns the growth of the charge, which wraps around if it has shrunk.
+    Charge recharge(uint64_t buffer_memory, Nanos now);
+
+    // --- state
+    uint64_t last_change() const { return buffer_.last_write(); }
+    uint64_t committed() const { return committed_; }
+    bool dirty() const { return committed_ != last_change(); }
+    bool committing() const { return commit_ != Request::none; }
+    bool is_awaited() const { return !jobs_.empty(); }
+    bool is_all_awaited() const { return is_awaited() && jobs_.back().target == last_change(); }
+    bool is_all_in_log() const { return committing() && in_log_ == last_change(); }
+    bool goes_with_names() const { return goes_with_names_; }
+    bool has_only_appends() const { return last_overwrite_ <= committed_; }
+    bool was_closed_early() const { return closed_early_; }
+    PendingMark mark() const { return mark_; }
+    // The mark counts as the first change, so that every flush clears it.
+    bool has_only_mark() const { return mark_ == PendingMark::in_force && last_change() == 1; }
+    Nanos dirty_since() const { return dirty_since_; }  // 0: it is clean
+    Nanos progressed_at() const { return std::max(dirty_since_, progressed_at_); }
+    const WriteBuffer& buffer() const { return buffer_; }
+    // Pieces that the chunkds have, but beyond the committed size. Oldest first.
+    const std::vector<Piece>& tail() const { return tail_; }
+
+    Allocation allocation;
+    WrittenChunks chunks;
+
+private:
+    enum class Request : uint8_t {
+        none,
+        commit,
+        cut,  // a commit that cuts the file: nothing may be written before its answer
+    };
+
+    void trim_tail(uint64_t start);  // forgets the bytes before this offset
+
+    WriteBuffer buffer_;
+    std::vector<Piece> tail_;
+    uint64_t tail_bytes_ = 0;
+    Charge charge_;
+    std::vector<FlushJob> jobs_;
+
+    uint64_t committed_ = 0;
+    uint64_t last_overwrite_ = 0;
+    uint64_t last_in_place_ = 0;
+    uint64_t in_log_ = 0;
+
+    Request commit_ = Request::none;
+    PendingMark mark_ = PendingMark::ending;
+    bool goes_with_names_ = false;  // its write-backs may travel in the name log
+    bool closed_early_ = false;     // a close has not waited for these changes
+    bool salvaged_ = false;
+    Nanos dirty_since_ = 0;
+    Nanos progressed_at_ = 0;  // when a chunkd last answered a write
 };
 
 }  // namespace lumeofs::client

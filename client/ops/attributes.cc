@@ -185,7 +185,7 @@ bool Attributes::may_gather(const Caller& caller, const Inode& inode, const SetA
     if (!ours || !is_written || caller.check || !inode.held->attr_known) return false;
     if (!inode.opens.created && !changes_.acks().allowed().sole_writer) return false;
     const bool only_times = !attrs.mode && !attrs.uid && !attrs.gid;
-    if (!only_times && (inode.held->attr.size > 0 || inode.unwritten.committing)) return false;
+    if (!only_times && (inode.held->attr.size > 0 || inode.unwritten.committing())) return false;
     return is_plain(inode.held->attr, attrs) && changes_.quotas().may_gather(caller, inode, attrs);
 }
 
@@ -258,7 +258,7 @@ void Attributes::resize(const Caller& caller,
                 inode->learn(*answer.reply.attr);
                 inode->held->resized(answer.reply);
                 if (attrs.data_pending && !planted_bug("client.rewrite_unmarked"))
-                    inode->unwritten.mark = PendingMark::kept;
+                    inode->unwritten.keep_mark();
                 attr = inode->shown();
             }
             finish(std::move(attr));

@@ -17,19 +17,123 @@ constexpr Nanos kBetweenRemovals = 20 * kMillisecond;
 
 }  // namespace
 
+void Changes::run(const ChangePtr& change) {
+    for (Phase phase = Phase::check;;) {
+        switch (phase) {
+            case Phase::check: phase = check(change); break;
+            case Phase::lease: phase = lease(change); break;
+            case Phase::plan: phase = choose_plan(change); break;
+            case Phase::write_data: phase = write_data(change); break;
+            case Phase::follow_closed_data: phase = follow_closed_data(change); break;
+            case Phase::submit: phase = submit(change); break;
+            case Phase::suspended: return;
+        }
+    }
+}
+
+Task Changes::again(const ChangePtr& change) {
+    return [this, change] { run(change); };
+}
+
+// --- phases
+
+Changes::Phase Changes::check(const ChangePtr& change) {
+    if (names_.log().losses() != change->losses) {
+        change->done({Status(Errc::io, "earlier directory changes were lost"), {}});
+        return Phase::suspended;
+    }
+    change->plan.reset();
+    change->dirs = directories_of(change->op);
+    for (const InodeId dir : change->dirs) names_.kernel().names_change(dir);
+    if (change->directory) change->dirs.push_back(change->directory);
+    return may_log(change->caller) && change->caller.waits() ? Phase::lease : Phase::write_data;
+}
+
+Changes::Phase Changes::lease(const ChangePtr& change) {
+    const NameCache& cache = names_.cache();
+    while (!change->lease_refused && change->leases_tried < change->dirs.size()) {
+        const InodeId dir = change->dirs[change->leases_tried++];
+        if (cache.writes(dir)) continue;
+        if (!cache.is_changing(dir) && directories_.take(dir, again(change), change->is_bulk))
+            return Phase::suspended;
+        change->lease_refused = true;
+    }
+    for (const InodeId dir : change->dirs) {
+        if (cache.writes(dir)) directories_.use(dir);
+    }
+    return Phase::plan;
+}
+
+Changes::Phase Changes::choose_plan(const ChangePtr& change) {
+    using Supply = LogQuotas::Supply;
+    std::optional<LogPlan> plan = plan_of(*change);
+    switch (plan ? quotas_.admit(change->caller, change->op) : Supply::refused) {
+        case Supply::requested: quotas_.wait(again(change)); return Phase::suspended;
+        case Supply::ready: change->plan = std::move(plan); break;
+        case Supply::refused: {
+            const std::vector<InodeId>& dirs = change->dirs;
+            if (change->is_bulk && dirs.size() == 1 && names_.cache().writes(dirs[0]))
+                directories_.give_back_if_partial(dirs[0]);
+        }
+    }
+    return Phase::write_data;
+}
+
 // A name that is replaced never shows less than was written before (N9) [69 an empty file takes
 // the name].
-void Changes::send_data(const ChangePtr& change) {
-    change->data_sent = true;
-    const Task then = [=, this] { go_on(change); };
-    if (const auto* link = change->op.AsLink()) return after_data(change, InodeId{link->ino}, then);
-    const wire::RenameT& op = *change->op.AsRename();
-    const Task both = [=, this, &op] {
-        after_data(change, InodeId{op.new_parent}, op.new_name, then);
+Changes::Phase Changes::write_data(const ChangePtr& change) {
+    const auto* link = change->op.AsLink();
+    const auto* rename = change->op.AsRename();
+    const std::optional<LogPlan>& plan = change->plan;
+    const bool is_needed =
+        link ||
+        (rename && (!plan || plan->victim || inodes_.untold().fails_new_name(plan->subject)));
+    if (!is_needed || change->next_data_phase > Phase::write_data) return Phase::follow_closed_data;
+    change->next_data_phase = Phase::follow_closed_data;
+    const Task then = again(change);
+    if (link) {
+        after_data(change, InodeId{link->ino}, then);
+        return Phase::suspended;
+    }
+    const Task both = [=, this] {
+        after_data(change, InodeId{rename->new_parent}, rename->new_name, then);
     };
-    after_data(
-        change, InodeId{op.parent}, op.name, op.flags == wire::kRenameExchange ? both : then);
+    const bool exchanges = rename->flags == wire::kRenameExchange;
+    after_data(change, InodeId{rename->parent}, rename->name, exchanges ? both : then);
+    return Phase::suspended;
 }
+
+// A rename at the leader may publish a whole tree.
+Changes::Phase Changes::follow_closed_data(const ChangePtr& change) {
+    const InodeId victim = change->plan ? change->plan->victim : InodeId{};
+    const bool is_needed =
+        victim || (!change->plan && (change->op.AsRename() || change->op.AsUnlink()));
+    if (!is_needed || change->next_data_phase > Phase::follow_closed_data) return Phase::submit;
+    change->next_data_phase = Phase::submit;
+    const bool is_last_name = victim && names_.attr(victim)->nlink == 1;
+    const Task written = [=, this, failures = flusher_.writes_lost()] {
+        if (flusher_.writes_lost() == failures) return run(change);
+        change->done({Status(Errc::io, "the write-back of an earlier file has failed"), {}});
+    };
+    const bool waits = acks_.wait_for_closed_data(is_last_name ? victim : InodeId{}, written);
+    return waits ? Phase::suspended : Phase::submit;
+}
+
+Changes::Phase Changes::submit(const ChangePtr& change) {
+    NameLog& log = names_.log();
+    const auto* rename = change->op.AsRename();
+    if (!change->plan) {
+        rename ? names_.before_rename(*rename, [=, this] { commit(change); }) : commit(change);
+    } else if (log.full() || (change->op.AsMake() && !log.has_inodes())) {
+        log.wait_for_room(again(change));
+    } else {
+        if (rename) names_.before_rename(*rename, [] {});  // both are leased: it asks nothing
+        answer(*change, std::move(*change->plan));
+    }
+    return Phase::suspended;
+}
+
+// --- their parts
 
 void Changes::after_data(const ChangePtr& change,
                          InodeId dir,
@@ -46,8 +150,8 @@ void Changes::after_data(const ChangePtr& change,
 
 void Changes::after_data(const ChangePtr& change, InodeId ino, const Task& then) {
     const InodePtr file = planted_bug("client.name_before_data") ? nullptr : inodes_.find(ino);
-    const auto written = [=, this, errors = file ? file->unwritten.error_count : 0](Status status) {
-        if (file && file->unwritten.error_count != errors) status = file->unwritten.error;
+    const auto written = [=, this, errors = file ? file->errors.count : 0](Status status) {
+        if (file && file->errors.count != errors) status = file->errors.last;
         if (change->caller.waits()) {
             const Status late = inodes_.untold().tell_data(ino, UntoldLosses::Use::new_name);
             if (!late.is_ok()) status = late;
@@ -82,17 +186,6 @@ std::optional<LogPlan> Changes::plan_of(const Change& change) const {
     return plan;
 }
 
-// True: the change goes on later (A4).
-bool Changes::wait_for_closed_data(const ChangePtr& change, InodeId victim) {
-    if (std::exchange(change->follows_closed_data, true)) return false;
-    const bool is_last_name = victim && names_.attr(victim)->nlink == 1;
-    const Task written = [=, this, failures = flusher_.writes_lost()] {
-        if (flusher_.writes_lost() == failures) return go_on(change);
-        change->done({Status(Errc::io, "the write-back of an earlier file has failed"), {}});
-    };
-    return acks_.wait_for_closed_data(is_last_name ? victim : InodeId{}, written);
-}
-
 std::vector<InodeId> Changes::directories_of(const wire::MutationOpUnion& op) const {
     std::vector<InodeId> dirs;
     for (const wire::Footprint::Name& name : wire::footprint_of(op).names)
@@ -121,52 +214,6 @@ void Changes::watch_for_bulk(Change& change) {
                 bulk_.changed(pid, meta_.cluster_now(), InodeId{answer.reply.directory});
             done(std::move(answer));
         };
-}
-
-// It is called again whenever what it has waited for has come.
-void Changes::go_on(const ChangePtr& change) {
-    NameLog& log = names_.log();
-    NameCache& cache = names_.cache();
-    if (log.losses() != change->losses)
-        return change->done({Status(Errc::io, "earlier directory changes were lost"), {}});
-    const auto again = [=, this] { go_on(change); };
-    const auto* rename = change->op.AsRename();
-    const bool data_first = !change->data_sent && (change->op.AsLink() || rename);
-    std::vector<InodeId> dirs = directories_of(change->op);
-    for (InodeId dir : dirs) names_.kernel().names_change(dir);
-    if (change->directory) dirs.push_back(change->directory);
-    if (may_log(change->caller) && change->caller.waits()) {
-        const auto is_ours = [&cache](InodeId dir) { return cache.writes(dir); };
-        while (change->asked < dirs.size()) {
-            const InodeId dir = dirs[change->asked++];
-            if (is_ours(dir)) continue;
-            if (!cache.is_changing(dir) && directories_.take(dir, again, change->is_bulk)) return;
-            change->asked = SIZE_MAX;
-        }
-        for (InodeId dir : dirs) {
-            if (is_ours(dir)) directories_.use(dir);
-        }
-        std::optional<LogPlan> plan = plan_of(*change);
-        using Supply = LogQuotas::Supply;
-        const Supply quota = plan ? quotas_.admit(change->caller, change->op) : Supply::refused;
-        if (quota == Supply::requested) return quotas_.wait(again);
-        if (plan && quota == Supply::ready) {
-            if (data_first &&
-                (!rename || plan->victim || inodes_.untold().fails_new_name(plan->subject)))
-                return send_data(change);
-            if (plan->victim && wait_for_closed_data(change, plan->victim)) return;
-            if (log.full() || (change->op.AsMake() && !log.has_inodes()))
-                return log.wait_for_room(again);
-            if (rename) names_.before_rename(*rename, [] {});  // both are leased: it asks nothing
-            return answer(*change, std::move(*plan));
-        }
-        if (change->is_bulk && dirs.size() == 1 && is_ours(dirs[0]))
-            directories_.give_back_if_partial(dirs[0]);
-    }
-    if (data_first) return send_data(change);
-    // A rename may publish a whole tree.
-    if ((rename || change->op.AsUnlink()) && wait_for_closed_data(change, {})) return;
-    rename ? names_.before_rename(*rename, [=, this] { commit(change); }) : commit(change);
 }
 
 void Changes::commit(const ChangePtr& change) {

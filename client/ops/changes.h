@@ -3,7 +3,12 @@
 //
 // It is answered from memory, and goes into the name log, if this mount has leased all that it
 // touches and knows that it will succeed. Everything else goes to the leader, behind the log: also
-// whatever is to fail. Both ways give the same answer. single-thread: the loop.
+// whatever is to fail. Both ways give the same answer.
+//
+//   check -> lease -> plan -> write_data -> follow_closed_data -> submit
+//
+// Any wait may void the plan, so the change then begins again at `check`. It waits at most once for
+// each lease, and in each phase that concerns data. single-thread: the loop.
 #pragma once
 
 #include <optional>
@@ -46,7 +51,7 @@ public:
             return change_view(meta_, names_, caller, change->op, change->done);
         change->losses = names_.log().losses();
         if (acks_.allowed().sole_writer) watch_for_bulk(*change);
-        go_on(change);
+        run(change);
     }
 
     EarlyAcks& acks() const { return acks_; }
@@ -64,28 +69,50 @@ public:
     void sync(const Caller& caller, InodeId ino, StatusDone done);
 
 private:
+    enum class Phase : uint8_t {
+        check,               // fail if it may depend on a loss
+        lease,               // take the write leases of its directories
+        plan,                // decide whether it goes into the log
+        write_data,          // of the files that get a new name (N9)
+        follow_closed_data,  // of all files (A4)
+        submit,              // to the log or the leader
+        suspended,           // a callback runs it again, or it is over
+    };
+
     struct Change {
         Caller caller;
         wire::MutationOpUnion op;
         MetaDone done;
         uint64_t losses = 0;  // of the log, when it began
-        size_t asked = 0;     // for so many of its directories
-        bool data_sent = false;
-        bool follows_closed_data = false;
         bool is_bulk = false;
         InodeId directory = {};  // whose lease may cover a change of attributes
+
+        size_t leases_tried = 0;
+        bool lease_refused = false;
+        Phase next_data_phase = Phase::write_data;  // the earlier ones are not repeated
+
+        // Valid until the next wait.
+        std::vector<InodeId> dirs = {};
+        std::optional<LogPlan> plan = {};
     };
     using ChangePtr = std::shared_ptr<Change>;
 
-    void send_data(const ChangePtr& change);
+    void run(const ChangePtr& change);
+    Task again(const ChangePtr& change);
+    // Each returns the next phase.
+    Phase check(const ChangePtr& change);
+    Phase lease(const ChangePtr& change);
+    Phase choose_plan(const ChangePtr& change);
+    Phase write_data(const ChangePtr& change);
+    Phase follow_closed_data(const ChangePtr& change);
+    Phase submit(const ChangePtr& change);
+
     void after_data(const ChangePtr& change,
                     InodeId dir,
                     const std::string& name,
                     const Task& then);
     void after_data(const ChangePtr& change, InodeId ino, const Task& then);
     void watch_for_bulk(Change& change);
-    void go_on(const ChangePtr& change);
-    bool wait_for_closed_data(const ChangePtr& change, InodeId victim);
     void commit(const ChangePtr& change);
     std::optional<LogPlan> plan_of(const Change& change) const;
     bool may_log(const Caller& caller) const;

@@ -29,7 +29,7 @@ bool LockFence::is_guarded(int32_t pid) const {
 bool LockFence::has_guarded_changes(const Inode& inode) const {
     if (inode.exclusive || inode.may_store()) return true;
     if (!inode.dirty()) return false;
-    const std::vector<int32_t>& writers = inode.unwritten.writers;
+    const std::vector<int32_t>& writers = inode.writers.pids();
     return writers.empty() || (inode.held && inode.held->gathered != SetAttrs{}) ||
            std::ranges::any_of(writers, [this](int32_t pid) { return is_guarded(pid); });
 }

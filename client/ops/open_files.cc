@@ -184,9 +184,9 @@ void OpenFiles::add_handle(const InodePtr& inode,
     file->flags = flags;
     file->opener = caller.pid;
     file->writer = wants_write(flags);
-    if (caller.has_exact_ids) file->author = Author{caller.uid, caller.gid, file->may_map()};
+    if (caller.has_exact_ids) file->owner = CopyOwner{caller.uid, caller.gid, file->may_map()};
     if (!file->writer && inode->held) inode->held->mtime_committed = false;  // it may be a backup
-    file->errors_told = file->errors_shown = inode->unwritten.error_count;
+    file->errors_told = file->errors_shown = inode->errors.count;
     inode->opens.wanted_elsewhere = false;
     if (file->writer) inode->opens.maybe_closed = false;
     if (file->writer) names_.kernel().forget_attr(inode->ino);  // a write may change its mode
@@ -318,16 +318,15 @@ void OpenFiles::create(const Caller& caller,
             });
         }
         const InodePtr inode = inodes_.obtain(ino);
-        inode->unwritten.goes_with_names = answer.logged;
+        inode->unwritten.created(answer.logged);
         inode->opens.registered = true;
         inode->opens.registered_writer = wants_write(flags);
         leases_.take(inode, inode->lease.times_given_back(), answer.reply);
         locks_.opened(ino, answer.reply);
         inode->opens.created = !existed;
         if (answer.data_pending) {
-            inode->unwritten.note_writer(caller.pid, {});
-            inode->unwritten.mark = PendingMark::in_force;
-            inode->unwritten.touch();
+            inode->note_writer(caller.pid, {});
+            inode->unwritten.mark_pending();
             flusher_.account(inode);
         }
         add_handle(inode, caller, rest, done);
@@ -393,7 +392,7 @@ void OpenFiles::close(const InodePtr& inode, bool may_linger) {
     // An unlinked file counts towards its quotas until it is released. Small logged ones go
     // together.
     if (inode->held && inode->held->attr.nlink == 0 && !inode->held->quota_accounts.empty() &&
-        (!inode->unwritten.goes_with_names || inode->held->size > WriteBuffer::kPieceBytes))
+        (!inode->unwritten.goes_with_names() || inode->held->size > WriteBuffer::kPieceBytes))
         may_linger = false;
     if (inode->lease.writes() && (inode->dirty() || inode->held->ends_with_commit())) {
         // A log that is opened for each line is written back once per kLinger.
@@ -471,7 +470,7 @@ void OpenFiles::linger(const InodePtr& inode) {
     inode->opens.lingering = true;
     inode->opens.linger_until = loop_.now() + (inode->lease.held() ? kLinger : kGatherReleases);
     // Those that are made in batches are released together, too.
-    if (inode->unwritten.goes_with_names)
+    if (inode->unwritten.goes_with_names())
         inode->opens.linger_until += kLinger - inode->opens.linger_until % kLinger;
     lingering_.emplace(inode->opens.linger_until, inode);
     if (lingering_.size() > kLingeringMax) return run_lingering();

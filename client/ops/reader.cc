@@ -295,7 +295,7 @@ void Reader::read_chunks(Read& read,
     };
     uint64_t at = read.range.offset;
     const uint64_t end = at + size;
-    for (WriteBuffer::Piece& piece : inode->unwritten.buffer.overlay(at, size)) {
+    for (WriteBuffer::Piece& piece : inode->unwritten.buffer().overlay(at, size)) {
         gap(at, piece.offset);
         at = piece.end();
         parts->parts[piece.offset] = std::move(piece.data);

@@ -24,15 +24,15 @@ constexpr const char* kReportName = "UNAPPLIED-CHANGES";
 void Salvage::add(const Inode& inode) {
     if (!inode.held || !inode.dirty() || inode.held->attr.nlink == 0) return;
     if (std::ranges::find(queue_, inode.ino, &File::copy) != queue_.end()) return;
-    File file{inode.shown(), inode.unwritten.tail, {}, {}};
+    File file{inode.shown(), inode.unwritten.tail(), {}, {}};
     // The copy of a small file includes its older contents.
     const bool reveals = inode.held->is_inline && inode.held->attr.size > 0;
-    if (const auto& author = inode.unwritten.author;
+    if (const auto& author = inode.writers.owner();
         author && author->uid != file.attr.uid && (author->may_read || !reveals)) {
         file.attr.uid = author->uid;
         file.attr.gid = author->gid;
     }
-    for (const WriteBuffer::Piece& piece : inode.unwritten.buffer.overlay(0, kFileSizeLimit))
+    for (const WriteBuffer::Piece& piece : inode.unwritten.buffer().overlay(0, kFileSizeLimit))
         file.pieces.push_back(piece);
     if (inode.held->small() && !inode.held->inline_data.empty())
         file.pieces.push_back({0, Buffer::copy_of(inode.held->inline_data)});
@@ -73,8 +73,9 @@ void Salvage::add(const std::deque<NameLog::Entry>& dropped) {
 
 void Salvage::on_failure(Inode& inode, Errc why) {
     Unwritten& changes = inode.unwritten;
-    if (why == Errc::nospc && !changes.closed_early && changes.dirty_since >= outage_ended_) return;
-    if (!std::exchange(changes.salvaged, true)) add(inode);
+    if (why == Errc::nospc && !changes.was_closed_early() && changes.dirty_since() >= outage_ended_)
+        return;
+    if (changes.take_for_salvage()) add(inode);
 }
 
 void Salvage::report(const NameLog::Entry& entry) {

@@ -79,7 +79,7 @@ void Space::begin_step(const JobPtr& job) {
     leases_.need_alone(job->inode, job->done, [=, this](const Status& flushed, const Task& leave) {
         job->leave = leave;
         job->is_tail_announced = false;
-        job->errors_before = job->inode->unwritten.error_count;
+        job->errors_before = job->inode->errors.count;
         if (!flushed.is_ok()) return end_step(job, flushed);
         if (!job->caller.waits()) return end_step(job, Status(Errc::canceled));
         if (Status may = lost_locks_.check(job->caller.pid, job->handle); !may.is_ok())
@@ -99,7 +99,7 @@ void Space::begin_step(const JobPtr& job) {
         if (!zeros || job->from >= job->held().tail_start() || job->held().may_overwrite())
             return step();
         flusher_.touch(*job->inode);  // A5
-        job->inode->unwritten.last_in_place = job->inode->last_change();
+        job->inode->unwritten.was_in_place();
         flusher_.flush(job->inode, then(job, step));
     });
 }
@@ -112,7 +112,7 @@ void Space::end_step(const JobPtr& job, const Status& status) {
         if (code == Errc::recall && !inode->lost) inode->lease.forget();
         if (code == Errc::ok) job->from = job->step_end;
         Status result = code == Errc::recall || code == Errc::conflict ? Status() : status;
-        if (inode->unwritten.error_count != job->errors_before) result = inode->unwritten.error;
+        if (inode->errors.count != job->errors_before) result = inode->errors.last;
         if (!flushed.is_ok()) result = flushed;
         const bool more = result.is_ok() && job->from < job->end;
         if (more) begin_step(job);
@@ -132,7 +132,7 @@ void Space::end_step(const JobPtr& job, const Status& status) {
         held.written_by(job->caller);
         flusher_.touch(*inode);
         quotas_.count_growth(*inode);
-    } else if (!inode->unwritten.chunks.empty()) {
+    } else if (inode->unwritten.chunks.size() > 0) {
         held.tail_failed |=
             job->step_end > held.size && (held.attr.flags & InodeFlags::kReservesTail) == 0;
         inode->unwritten.touch();
@@ -267,7 +267,7 @@ void Space::zero_ranges(const JobPtr& job, const ChunkPtr& chunk) {
         job->has(kFallocatePunchHole) ? wire::WriteKind::zero : wire::WriteKind::reserve;
     const auto next = then(job, [=, this] { zero_ranges(job, chunk); });
     chunks_.zero(job->inode->ino, chunk, range, kind, [=](const Result<WriteName>& reached) {
-        if (reached.is_ok()) job->inode->unwritten.reached(*chunk, *reached);
+        if (reached.is_ok()) job->inode->unwritten.chunks.reached(*chunk, *reached);
         next(reached.status());
     });
 }

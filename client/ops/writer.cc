@@ -14,14 +14,14 @@ namespace {
 // that does not count: the kernel cuts a large write(2) in parts and makes a short write of an
 // error of a later one, and nobody hears what the end of a program closes.
 Status untold_error(const Handle& file) {
-    const Unwritten& changes = file.inode->unwritten;
+    const WriteErrors& errors = file.inode->errors;
     if (file.inode->lost) return Status(Errc::io, "the session was ended");
-    return file.errors_told == changes.error_count ? ok_status() : changes.error;
+    return file.errors_told == errors.count ? ok_status() : errors.last;
 }
 
 // A program that goes on after it was told by a write may do so.
 Status error_for_write(Handle& file) {
-    const uint32_t count = file.inode->unwritten.error_count;
+    const uint32_t count = file.inode->errors.count;
     const bool shown = std::exchange(file.errors_shown, count) == count;
     return shown && !file.inode->lost ? ok_status() : untold_error(file);
 }
@@ -46,7 +46,7 @@ Done<uint64_t> Writer::track_pages(const InodePtr& inode, Way way, Done<uint64_t
         };
     }
     ++inode->pages.writes;
-    if (inode->unwritten.batch.needs_sweep) flusher_.pump(inode);
+    if (inode->page_batch.needs_sweep) flusher_.pump(inode);
     return [inode, done = std::move(done)](const Result<uint64_t>& written) {
         --inode->pages.writes;
         done(written);
@@ -138,17 +138,17 @@ void Writer::admit(const Caller& caller,
         });
     }
     has_begun(caller.fate);
-    inode->unwritten.note_writer(job.way == Way::of_page ? 0 : caller.pid, file->author);
+    inode->note_writer(job.way == Way::of_page ? 0 : caller.pid, file->owner);
     held.written_by(caller);
     inode->opens.maybe_closed = false;
     inode->write(
         offset,
         job.way == Way::of_page ? Pages::under_passing(*inode, offset, job.data) : job.data,
         meta_.cluster_now());
-    if (!job.at_end) inode->unwritten.last_overwrite = inode->last_change();
+    if (!job.at_end) inode->unwritten.was_no_append();
     if (job.way == Way::of_page && batches_pages(*inode)) {
-        inode->unwritten.batch.last_page = inode->last_change();
-        inode->unwritten.batch.needs_sweep = inode->may_store();
+        inode->page_batch.last_page = inode->last_change();
+        inode->page_batch.needs_sweep = inode->may_store();
     }
     if (job.at_end)
         done = pages_.appended(inode, job.way, {job.offset, size}, offset, std::move(done));
@@ -191,9 +191,8 @@ void Writer::fsync(const Caller& caller, const HandlePtr& file, bool datasync, S
     auto tell = [file, fate = caller.fate, done = std::move(done)](const Status& status) {
         const Status synced = status.is_ok() ? untold_error(*file) : status;
         if (is_waited_for(fate)) {
-            file->errors_told = file->errors_shown = file->inode->unwritten.error_count;
-            file->inode->unwritten.mark =
-                PendingMark::ending;  // later synced data must be readable
+            file->errors_told = file->errors_shown = file->inode->errors.count;
+            file->inode->unwritten.end_mark();  // later synced data must be readable
         }
         done(synced);
     };
