@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "client/mount.h"
+#include "client/saved_losses.h"
 #include "common/base/assert.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
@@ -27,15 +28,24 @@ enum HeaderField : size_t {
     kFull
 };
 enum ViewField : size_t { kViewNumber, kViewOf, kViewInode, kViewVia };
-enum HandleField : size_t { kHandleId, kHandleInode, kHandleFlags, kIsDir, kIsCached, kIsLost };
+// The high half of kHandleFlags has the user of its author plus one, or 0 if that is unknown.
+enum HandleField : size_t {
+    kHandleId,
+    kHandleInode,
+    kHandleFlags,
+    kIsDir,
+    kIsCached,
+    kIsLost,
+    kOpenerGroup
+};
 enum LockField : size_t { kLockInode, kLockHandle, kIsFlock };
 enum ChangeField : size_t { kChangedInode, kOfData, kOfNames, kWasClosed };
+// kLossState has the error, the flags and the kind, in fields of 16 bits from the lowest.
+enum LossField : size_t { kLossInode, kLossHandle, kLossGroup, kLossUser, kLossState, kLossNumber };
 enum PagesField : size_t { kPagedInode, kPagedVersion };
 enum GenerationField : size_t { kGenerationInode, kNodeGeneration };
 
-constexpr Nanos kChangesChecked = 100 * kMillisecond;
 constexpr Nanos kSlowChecked = 500 * kMillisecond;
-constexpr size_t kChangesCheckedAtSync = 64;  // with more, only the file's own are
 
 // Only the compiler could reorder stores: the processor completes them when the process dies.
 void keep_order() { std::atomic_signal_fence(std::memory_order_seq_cst); }
@@ -49,6 +59,9 @@ void read_handle(const CrashLedger::Record& record, wire::SavedClientT* state) {
     saved.directory = record.values[kIsDir] != 0;
     saved.cached = record.values[kIsCached] != 0;
     saved.lost = record.values[kIsLost] != 0;
+    saved.has_author = record.values[kHandleFlags] >> 32 != 0;
+    saved.author_uid = static_cast<uint32_t>((record.values[kHandleFlags] >> 32) - 1);
+    saved.author_group = record.values[kOpenerGroup];
 }
 
 void read_view(const CrashLedger::Record& record, wire::SavedClientT* state) {
@@ -87,23 +100,41 @@ void read_page_versions(std::span<const CrashLedger::Record> records, wire::Save
     }
 }
 
-// A file's writers learn of its loss through their handles. If one has closed it, the next open
-// does.
-void mark_lost_files(std::set<uint64_t> unwritten,
-                     const std::set<uint64_t>& closed,
-                     wire::SavedClientT* state) {
-    std::set<uint64_t> lost = unwritten;
+void read_loss(const CrashLedger::Record& record, wire::SavedLossesT* saved) {
+    const auto& values = record.values;
+    const LossKey key{static_cast<LossKind>(values[kLossState] >> 32),
+                      InodeId{values[kLossInode]},
+                      values[kLossHandle],
+                      record.pid,
+                      {values[kLossGroup], static_cast<uint32_t>(values[kLossUser])}};
+    const LossEntry entry{static_cast<uint8_t>(values[kLossState] >> 16),
+                          static_cast<Errc>(static_cast<uint16_t>(values[kLossState])),
+                          values[kLossNumber]};
+    save_loss_record(key, entry, saved);
+}
+
+// It names no author, and so fences nobody.
+void read_change(const CrashLedger::Record& record, wire::SavedLossesT* saved) {
+    if (record.values[kOfNames] != 0) saved->touched.push_back(record.values[kChangedInode]);
+    if (record.values[kOfNames] != 0 && record.pid != 0) saved->threads.push_back(record.pid);
+    if (record.values[kOfData] == 0) return;
+    wire::SavedDataLossT& loss = wire::append(saved->data);
+    loss.ino = record.values[kChangedInode];
+    loss.errc = static_cast<uint16_t>(Errc::io);
+    loss.told = record.values[kWasClosed] != 0 ? 0 : 1;  // to an open
+}
+
+// All handles of a file fail if it has lost a lock, data, or its creation while it was open.
+void fail_handles(wire::SavedClientT* state) {
+    std::set<uint64_t> lost;
     for (const auto& lock : state->locks) lost.insert(lock->ino);
-    for (const auto& handle : state->handles) {
-        handle->lost |= lost.contains(handle->ino);
-        if ((handle->flags & OpenMode::kAccess) != 0 && !closed.contains(handle->ino))
-            unwritten.erase(handle->ino);
+    for (const auto& loss : state->losses->data) lost.insert(loss->ino);
+    for (const auto& record : state->losses->records) {
+        const auto kind = static_cast<LossKind>(record->kind);
+        if (is_exposure(kind) && (kind != LossKind::names || record->handle != 0))
+            lost.insert(record->ino);
     }
-    for (const uint64_t ino : unwritten) {
-        wire::SavedDataLossT& loss = wire::append(state->losses->data);
-        loss.ino = ino;
-        loss.errc = static_cast<uint16_t>(Errc::io);
-    }
+    for (const auto& handle : state->handles) handle->lost |= lost.contains(handle->ino);
 }
 
 }  // namespace
@@ -112,7 +143,6 @@ CrashLedger::CrashLedger(Loop& loop, Vfs& vfs, Grow grow, Nanos alive_at)
     : mount_(vfs.parts()),
       grow_(std::move(grow)),
       records_(grow_(kFirstRecords)),
-      changes_timer_(loop),
       slow_timer_(loop) {
     LFS_ASSERT(!records_.empty());
     for (Slot slot = records_.size() - 1; slot > 0; --slot) free_.push_back(slot);
@@ -134,13 +164,13 @@ CrashLedger::CrashLedger(Loop& loop, Vfs& vfs, Grow grow, Nanos alive_at)
     }
     for (const InodeId ino : mount_.locks.in_use()) locks_changed(ino);
     for (const auto& [ino, lock] : mount_.lost_locks.all()) locks_changed(ino);
-    for (const auto& [ino, inode] : mount_.inodes_.all()) changed(ino, 0);
-    for (const InodeId ino : mount_.inodes_.untold().inodes()) changed(ino, 0);
+    mount_.losses().watch(lifetime_.guard(
+        [this](const LossKey& key, const LossEntry* entry) { note_loss(key, entry); }));
     note_metads();
-    note_time_and_losses();
+    note_time();
     slow_timer_.repeat(kSlowChecked, [this] {
         note_metads();
-        note_time_and_losses();
+        note_time();
         for (auto next = pages_.begin(); next != pages_.end();) note_pages((next++)->first);
         for (auto next = stores_.begin(); next != stores_.end();) note_pages((next++)->first);
     });
@@ -158,23 +188,17 @@ Result<wire::SavedClientT> CrashLedger::read(std::span<const Record> records) {
     state.alive_at_ns = static_cast<Nanos>(header[kAliveAt]);
     state.last_handle = header[kLastHandle];
     state.losses = std::make_unique<wire::SavedLossesT>();
-    std::set<uint64_t> unwritten, closed;
     for (const Record& record : records) {
         if (record.kind == Kind::handle) read_handle(record, &state);
         if (record.kind == Kind::view) read_view(record, &state);
         if (record.kind == Kind::lock) read_lock(record, &state);
         if (record.kind == Kind::metad)
             state.metads.emplace_back(reinterpret_cast<const char*>(record.values.data()));
-        if (record.kind != Kind::change) continue;
-        state.losses->last_errc = static_cast<uint16_t>(Errc::io);
-        if (record.values[kOfData] != 0) unwritten.insert(record.values[kChangedInode]);
-        if (record.values[kWasClosed] != 0) closed.insert(record.values[kChangedInode]);
-        if (record.values[kOfNames] == 0) continue;
-        state.losses->touched.push_back(record.values[kChangedInode]);
-        if (record.pid != 0) state.losses->threads.push_back(record.pid);
+        if (record.kind == Kind::change) read_change(record, state.losses.get());
+        if (record.kind == Kind::loss) read_loss(record, state.losses.get());
     }
     read_page_versions(records, &state);
-    mark_lost_files(std::move(unwritten), closed, &state);
+    fail_handles(&state);
     return state;
 }
 
@@ -260,11 +284,17 @@ void CrashLedger::opened(HandleId id) {
     const bool is_lost = file->inode && file->inode->lost;
     records_[0].values[kLastHandle] = mount_.inodes_.last_handle();
     const Slot view = file->is_view() ? add_view(file->ino) : 0;
-    handles_[id] = {
-        add({Kind::handle,
-             file->opener,
-             {id, file->ino.value, file->flags, file->is_dir(), file->cached, is_lost}}),
-        view};
+    const uint64_t user = file->author ? uint64_t{file->author->uid} + 1 : 0;
+    handles_[id] = {add({Kind::handle,
+                         file->opener,
+                         {id,
+                          file->ino.value,
+                          file->flags | user << 32,
+                          file->is_dir(),
+                          file->cached,
+                          is_lost,
+                          file->author.value_or(Author()).group}}),
+                    view};
     note_pages(file->ino);
 }
 
@@ -319,76 +349,47 @@ void CrashLedger::note_pages(InodeId ino) {
     if (slot != 0) records_[slot].values[kPagedVersion] = version;
 }
 
-// --- changes
+// --- losses
 
-CrashLedger::Exposure CrashLedger::exposure_of(InodeId ino) const {
-    const InodePtr inode = mount_.inodes_.find(ino);
-    const UntoldLosses& untold = mount_.inodes_.untold();
-    Exposure exposure;
-    exposure.data = (inode && inode->dirty()) || untold.has_data(ino);
-    exposure.names = untold.has_change(ino) || mount_.known_names_.log().position_of(ino) != 0;
-    exposure.closed =
-        untold.has_data(ino) || (exposure.data && inode->unwritten.was_closed_early());
-    if (exposure.data || !inode || inode->errors.count == 0) return exposure;
-    exposure.data = std::ranges::any_of(mount_.inodes_.handles(), [&inode](const auto& entry) {
-        const Handle& file = *entry.second;
-        return file.inode == inode && file.errors_told != inode->errors.count;
-    });
-    return exposure;
-}
-
-void CrashLedger::changed(InodeId ino, int32_t thread) {
-    const Exposure exposure = exposure_of(ino);
-    if (!exposure.data && !exposure.names) return flushed(ino);
-    if (planted_bug("client.ledger_forgets_changes")) return;
-    note_time_and_losses();
-    const auto [entry, is_new] = changes_.try_emplace({ino, thread});
-    if (is_new) entry->second = add({Kind::change, thread, {ino.value}});
-    if (entry->second == 0) return;
-    records_[entry->second].values[kOfData] |= exposure.data ? 1 : 0;
-    records_[entry->second].values[kOfNames] |= exposure.names ? 1 : 0;
-    records_[entry->second].values[kWasClosed] |= exposure.closed ? 1 : 0;
-    if (!changes_timer_.running()) changes_timer_.start(kChangesChecked, [this] { synced_all(); });
-}
-
-void CrashLedger::synced(InodeId ino) {
-    changes_.size() <= kChangesCheckedAtSync ? synced_all() : flushed(ino);
-}
-
-void CrashLedger::flushed(InodeId ino) {
-    note_time_and_losses();
+void CrashLedger::used(InodeId ino) {
+    note_time();
     note_pages(ino);
-    const Exposure exposure = exposure_of(ino);
-    auto entry = changes_.lower_bound({ino, INT32_MIN});
-    if (exposure.closed && entry != changes_.end() && entry->first.first == ino &&
-        entry->second != 0)
-        records_[entry->second].values[kWasClosed] = 1;
-    if (exposure.data || exposure.names || mount_.salvage.pending() > 0) return;
-    for (; entry != changes_.end() && entry->first.first == ino; entry = changes_.erase(entry))
-        remove(entry->second);
 }
 
-void CrashLedger::synced_all() {
-    note_time_and_losses();
-    std::erase_if(changes_, [this](const auto& entry) {
-        const Exposure exposure = exposure_of(entry.first.first);
-        // Data that is still to be saved in a recovery directory belongs to no inode any more.
-        if (exposure.data || exposure.names || mount_.salvage.pending() > 0) return false;
-        note_pages(entry.first.first);
-        remove(entry.second);
-        return true;
-    });
-    if (!changes_.empty() && !changes_timer_.running())
-        changes_timer_.start(kChangesChecked, [this] { synced_all(); });
+// A record is replaced by a new one, because a crash could tear a change in place. If both remain,
+// either is true.
+void CrashLedger::note_loss(const LossKey& key, const LossEntry* entry) {
+    // Each loss begins with this record, and its exposures end only afterwards.
+    if (key.kind == LossKind::barrier_error) note_lost_handles();
+    if (is_exposure(key.kind) && planted_bug("client.ledger_forgets_changes")) return;
+    if (key.kind == LossKind::fence && planted_bug("client.ledger_forgets_fences")) return;
+    const auto slot = losses_.try_emplace(key, 0).first;
+    const Slot before = slot->second;
+    if (entry) {
+        const uint64_t state = uint64_t{static_cast<uint16_t>(entry->error)} |
+                               uint64_t{entry->flags} << 16 |
+                               uint64_t{static_cast<uint8_t>(key.kind)} << 32;
+        slot->second = add(
+            {Kind::loss,
+             key.thread,
+             {key.ino.value, key.handle, key.author.group, key.author.uid, state, entry->number}});
+    } else {
+        // The commit has changed the version that the kernel's pages stem from.
+        if (key.kind == LossKind::data || key.kind == LossKind::appends) used(key.ino);
+        losses_.erase(slot);
+    }
+    remove(before);
 }
 
-// Before changes are forgotten: a file that was taken from this client is no longer dirty either.
-void CrashLedger::note_time_and_losses() {
+void CrashLedger::note_time() {
     // Up to this time, no other client has changed a file of which the kernel has pages.
     if (mount_.meta_.lease_valid() && !mount_.pages.any_stale())
         records_[0].values[kAliveAt] = static_cast<uint64_t>(mount_.meta_.cluster_now());
     const uint64_t losses = mount_.leases_.files_lost() + mount_.meta_.counts().sessions_lost;
-    if (std::exchange(losses_seen_, losses) == losses) return;
+    if (std::exchange(losses_seen_, losses) != losses) note_lost_handles();
+}
+
+void CrashLedger::note_lost_handles() {
     for (const auto& [id, slots] : handles_) {
         const HandlePtr file = mount_.handle(id);
         if (file && file->inode && file->inode->lost && slots.first != 0)

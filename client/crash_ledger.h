@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // CrashLedger: what a new client must know after this one has crashed (U3), in memory that outlives
-// the process: open handles, lock holders, and inodes with acknowledged changes that are not
-// durable yet. It has no file data.
+// the process: open handles, lock holders, and a copy of the records of Losses. It has no file data.
 //
-// Each fact is recorded before the request is answered, and removed some time after it has ceased
-// to hold. So a crash can report a loss that did not happen, but never hide one. A record counts
-// once its kind is set. Another release may read the ledger of a shared mount.
+// Each fact is recorded before the request is answered, and removed once it has ceased to hold. So
+// a crash can report the loss of a change whose commit was under way, but never hide one. A record
+// counts once its kind is set. A later release may read the ledger of a shared mount.
 // single-thread: the loop.
 #pragma once
 
@@ -18,7 +17,9 @@
 #include <unordered_map>
 #include <vector>
 
+#include "client/inode/loss_table.h"
 #include "client/vfs.h"
+#include "common/base/lifetime.h"
 #include "common/env/loop.h"
 #include "common/wire/handover.h"
 
@@ -28,7 +29,8 @@ class CrashLedger {
 public:
     // Raise it when a record changes, or the layout of the file (fuse/serving/session_start.cc).
     // A reader skips kinds that it does not know.
-    static constexpr uint32_t kVersion = 2;
+    static constexpr uint32_t kVersion = 3;
+    static constexpr uint32_t kOldestVersion = 2;  // that read() understands
     enum class Kind : uint32_t {
         free,
         header,
@@ -36,10 +38,11 @@ public:
         view,
         handle,
         lock,
-        change,
+        change,  // only in version 2
         pages,
         stores,
-        generation
+        generation,
+        loss
     };
     struct Record {
         Kind kind = Kind::free;
@@ -59,13 +62,8 @@ public:
     // --- before the answer to a request
     void opened(HandleId id);
     void closed(HandleId id);
-    void changed(InodeId ino, int32_t thread);
-    void flushed(InodeId ino);
-    void synced(InodeId ino);  // that covers the directory operations before it, too
-    void synced_all();
+    void used(InodeId ino);  // it was read, changed, synced or closed
     void locks_changed(InodeId ino);
-    // The kernel may have got pages of the file, which a mapping can dirty without a request.
-    void note_pages(InodeId ino);
     // The kernel has got or forgotten a directory of a view.
     void view_counted(InodeId number);
     // The kernel gets this directory with another generation from now on. The default is 0.
@@ -73,16 +71,13 @@ public:
 
 private:
     using Slot = size_t;
-    struct Exposure {
-        bool data = false, names = false;
-        bool closed = false;  // by a writer of that data
-    };
-
     Slot add(const Record& record);  // 0: there is no room
     void remove(Slot slot);
     Slot add_view(InodeId number);
-    Exposure exposure_of(InodeId ino) const;
-    void note_time_and_losses();
+    void note_loss(const LossKey& key, const LossEntry* entry);
+    void note_pages(InodeId ino);
+    void note_time();
+    void note_lost_handles();
     void note_metads();
 
     Mount& mount_;
@@ -90,7 +85,7 @@ private:
     std::span<Record> records_;
     std::vector<Slot> free_;
     std::unordered_map<HandleId, std::pair<Slot, Slot>> handles_;  // and its view
-    std::map<std::pair<InodeId, int32_t>, Slot> changes_;
+    std::map<LossKey, Slot> losses_;
     std::map<InodeId, std::map<std::tuple<HandleId, int32_t, bool>, Slot>> locks_;
     std::unordered_map<InodeId, Slot> views_;
     std::unordered_map<InodeId, Slot> generations_;
@@ -98,8 +93,8 @@ private:
     std::map<InodeId, Slot> stores_;  // files with KernelPages::has_stores
     std::set<std::string> metads_;
     uint64_t losses_seen_ = 0;
-    Timer changes_timer_;
     Timer slow_timer_;
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs::client

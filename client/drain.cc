@@ -3,6 +3,7 @@
 
 #include <string_view>
 
+#include "client/holdings.h"
 #include "client/mount.h"
 #include "common/base/planted_bug.h"
 
@@ -20,7 +21,7 @@ bool Drain::is_prepared() const {
 }
 
 Nanos Drain::stalled_for() {
-    const uint64_t left = mount_.flusher_.dirty_bytes() + mount_.known_names_.log().size();
+    const uint64_t left = mount_.holdings().amount();
     if (left < least_left_) {
         least_left_ = left;
         progressed_at_ = mount_.loop_.now();
@@ -48,10 +49,11 @@ std::string Drain::step() {
         if (std::string_view(entry.name) != "read")
             awaited = std::string(entry.name) + " and " + mount_.waits_for(entry.ino);
     }
-    if (mount_.salvage.pending() > 0) return "files to be saved in a recovery directory";
+    if (!awaited.empty()) return awaited;
     const MetaClient& meta = mount_.meta_;
-    const bool is_idle = meta.ready() && meta.lease_valid() && meta.is_idle() && log.empty();
-    return awaited.empty() && !is_idle ? meta.waits_for() : awaited;
+    if (!meta.ready() || !meta.lease_valid() || !meta.is_idle()) return meta.waits_for();
+    const bool may_hold = planted_any("client.drain_keeps_pages", "client.drain_keeps_data");
+    return may_hold && log.empty() ? "" : mount_.holdings().describe();
 }
 
 bool Drain::needs_request(InodeId ino) const {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Drain: brings a client to the state in which another process can take over its session.
 //
-//   U1  A drained client has no uncommitted change, no write lease and no request in progress, and
-//       its kernel caches nothing under a lease. Only handles and locks remain.
+//   U1  A drained client holds nothing (client/holdings.h) and has no request in progress, and its
+//       kernel caches nothing under a lease. Only handles, locks and the record of losses remain.
 //
 // The caller holds back new requests, except those for which needs_request() is true. Reads and
 // lock waits may stay unanswered: the successor repeats them. single-thread: the loop.

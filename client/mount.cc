@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/holdings.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/base/release.h"
@@ -14,7 +15,8 @@ namespace {
 constexpr Nanos kTick = 500 * kMillisecond;
 constexpr Nanos kStopPoll = 5 * kMillisecond;
 constexpr size_t kDirectoriesTold = 65'536;  // to a new leader
-constexpr size_t kFilesSaid = 20;            // lines of the log when a stop gives up
+constexpr size_t kFencesReported = 16;
+constexpr size_t kFilesSaid = 20;  // lines of the log when a stop gives up
 
 bool is_in_use(const Inodes::Table& active, InodeId ino) {
     const InodePtr inode = active.contains(ino) ? active.at(ino) : nullptr;
@@ -49,6 +51,22 @@ void report_load(const RequestStats& stats, const Inodes& inodes, wire::RenewT* 
     }
 }
 
+void report_losses(const Losses& losses, const LossKeeper& keeper, wire::RenewT* renewal) {
+    renewal->lost_in_crash = losses.counts().lost_in_crash;
+    for (const InodeId ino : keeper.marked()) renewal->marked.push_back(ino.value);
+    for (const FenceStatus& fence : keeper.fences()) {
+        if (renewal->fences.size() == kFencesReported) break;
+        auto& one = *renewal->fences.emplace_back(std::make_unique<wire::LossFenceT>());
+        one.uid = fence.author.uid;
+        one.group = fence.group;
+        for (const InodeId ino : fence.inodes) one.inodes.push_back(ino.value);
+        one.count = fence.count;
+        one.stops_removal = fence.stops_removal;
+        one.stops_creation = fence.stops_creation;
+        one.binds_all = fence.binds_all;
+    }
+}
+
 OpTracker::Options tracker_options(const ClientOptions& options) {
     OpTracker::Options tracker{options.interrupt_patience, options.soft ? options.timeo : 0, {}};
     if (!options.is_dying) return tracker;
@@ -66,7 +84,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       options_(std::move(options)),
       cache_budget_(std::make_shared<CacheBudget>(options_.cache_limit)),
       lanes_(loop, transport),
-      inodes_(cache_budget_, metadata_budget_),
+      inodes_(cache_budget_, metadata_budget_, options_.on_loss),
       meta_(loop, way_, prng.fork("meta"), options_, meta_events()),
       chunks_(loop, way_, prng.fork("chunk"), chunk_events()),
       known_names_(loop_,
@@ -74,7 +92,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
                    metadata_budget_,
                    {[this](InodeId ino) { return is_in_use(inodes_.all(), ino); },
                     [this] { pages.on_read_leases_gone(); }},
-                   [this](const auto& entries) { on_log_lost(entries); }),
+                   [this](const auto& entries, Errc why) { on_log_lost(entries, why); }),
       directories_(loop_, meta_, known_names_, options_),
       flusher_(
           loop_, meta_, known_names_, chunks_, inodes_, options_.dirty_limit, flusher_events()),
@@ -109,7 +127,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
             pages),
       names(meta_, known_names_, changes, inodes_, attributes, files, options_),
       reader(meta_, chunks_, leases_, options_),
-      writer(meta_, leases_, flusher_, acks_, pages, quotas_, locks, lost_locks),
+      writer(meta_, leases_, flusher_, acks_, pages, quotas_, locks, lost_locks, inodes_.losses()),
       view_files(meta_, inodes_, reader, [this] { return status(); }),
       copier(known_names_,
              inodes_,
@@ -122,6 +140,9 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
              options_.clone_min),
       holes(loop_, meta_, chunks_, inodes_, flusher_, pages, attributes) {
     known_names_.log().on_replay([this] { forget_names(); });
+    known_names_.log().on_committed([this](const NameLog::Entry& entry, uint64_t position) {
+        for (const auto& [ino, effect] : entry.touched) losses().names_committed(ino, position);
+    });
 }
 
 FlusherEvents Mount::flusher_events() {
@@ -205,7 +226,8 @@ MetaEvents Mount::meta_events() {
 }
 
 // All that is known may rest on these changes.
-void Mount::on_log_lost(const std::deque<NameLog::Entry>& entries) {
+void Mount::on_log_lost(const std::deque<NameLog::Entry>& entries, Errc why) {
+    losses().lose_names(why);
     forget_names();
     salvage.add(entries);
     for (const NameLog::Entry& entry : entries) {
@@ -216,7 +238,6 @@ void Mount::on_log_lost(const std::deque<NameLog::Entry>& entries) {
 
 void Mount::on_change_failed(const NameLog::Entry& entry) {
     for (const auto& [ino, effect] : entry.touched) {
-        if (entry.must_succeed()) inodes_.untold().note_change(ino, entry.thread);
         if (effect) inodes_.doubt_attr(ino, true);
         kernel().take_back(ino, [] {});
     }
@@ -233,12 +254,41 @@ void Mount::describe_host(std::string kernel_release, bool restarts) {
     restarts_ = restarts;
 }
 
-void Mount::report(wire::RenewT* renewal) const {
+Holdings Mount::holdings() {
+    Holdings held{.bytes = flusher_.dirty_bytes(),
+                  .names = known_names_.log().size(),
+                  .salvaged = salvage.pending(),
+                  .leases = directories_.holds_any() ? 1U : 0U,
+                  .marks = loss_keeper.send_marks()};
+    for (const auto& [ino, inode] : inodes_.all()) {
+        if (inode->unsaved()) ++held.files;
+        if (Pages::may_have_stores(*inode)) ++held.mappings;
+        if (!inode->lease.gone() && inode->lease.mode() != wire::LeaseMode::read) ++held.leases;
+    }
+    return held;
+}
+
+// Empty if it confirms `lumeofs cluster stop`.
+std::string Mount::why_stop_is_unconfirmed() {
+    if (const Holdings held = holdings(); !held.empty()) return "holds " + held.describe();
+    if (losses().check_unmount().is_ok()) return "";
+    return "has lost changes; see `lumeofs sync --accept-loss`";
+}
+
+void Mount::report(wire::RenewT* renewal) {
     report_load(tracker.stats(), inodes_, renewal);
     renewal->kernel = kernel_release_;
     renewal->restarts = restarts_;
-    renewal->unwritten_bytes = flusher_.dirty_bytes();
-    renewal->lost_in_crash = inodes_.untold().lost_in_crash();
+    renewal->confirms_stops = true;
+    renewal->stop = meta_.cluster_stop();
+    if (renewal->stop != 0) renewal->holding = why_stop_is_unconfirmed();
+    confirmed_stop_ = renewal->holding.empty() ? renewal->stop : 0;
+    renewal->unwritten_bytes = flusher_.dirty_bytes() + salvage.pending_bytes();
+    if (salvage.pending() > 0) {
+        renewal->stalled_ns = salvage.stalled_for();
+        renewal->stalled_on = salvage.waits_for();
+    }
+    report_losses(inodes_.losses(), loss_keeper, renewal);
     for (const auto& [ino, inode] : inodes_.all()) {
         const Unwritten& unwritten = inode->unwritten;
         if (!inode->dirty() || unwritten.dirty_since() == 0) continue;
@@ -269,7 +319,10 @@ void Mount::remember_paths() {
 
 void Mount::sync_all(const Caller& caller, StatusDone done) {
     pages.collect_all_stores([this, caller, done = std::move(done)](const Status& stores) {
-        const StatusDone synced = [=](const Status& rest) { done(rest.is_ok() ? stores : rest); };
+        const StatusDone synced = [=, this](const Status& rest) {
+            const Status first = rest.is_ok() ? stores : rest;
+            salvage.when_saved([=](const Status& saved) { done(first.is_ok() ? saved : first); });
+        };
         flush_all([=, this] { changes.sync(caller, {}, synced); });
     });
 }
@@ -357,7 +410,10 @@ void Mount::connect() {
         known_names_.eviction().tick();
         names.tick();
         meta_.views.drop_unused();
-        inodes_.untold().forget_threads(options_.is_dying);
+        loss_keeper.tick();
+        const uint64_t awaited = meta_.cluster_stop();
+        if (awaited != 0 && awaited != confirmed_stop_ && why_stop_is_unconfirmed().empty())
+            meta_.renew_now();
     });
 }
 
@@ -369,14 +425,14 @@ void Mount::stop(Nanos patience, StatusDone done) {
     for (const auto& [ino, inode] : inodes) {
         if (inode->lease.held()) leases_.wind_down(inode);
     }
-    const auto losses = [this] { return known_names_.log().losses() + flusher_.writes_lost(); };
-    wait_clean(
-        {patience},
-        [this, patience, losses, lost = losses(), done = std::move(done)](Status status) {
-            if (status.is_ok() && (losses() != lost || !inodes_.untold().tell_unmount().is_ok()))
-                status = Status(Errc::io, "the log lists what was lost");
+    const auto cleaned =
+        [this, patience, before = losses().counts(), done = std::move(done)](Status status) {
+            if (status.is_ok()) status = losses().check_unmount();
+            if (status.is_ok()) status = losses().check_names_since(before);
+            if (status.is_ok()) status = losses().check_data_since(before);
             finish_stop(patience, status, done);
-        });
+        };
+    wait_clean({patience}, cleaned);
 }
 
 // The patience begins again with each progress, so a slow cluster gets everything.
@@ -384,15 +440,15 @@ void Mount::wait_clean(Stopping stopping, StatusDone done) {
     Status status;
     NameLog& log = known_names_.log();
     log.hurry(log.end());
-    bool busy = !log.empty() || salvage.progressing();
-    if (salvage.pending() > 0)
+    directories_.give_all_back();
+    Holdings held = holdings();
+    const uint64_t left = held.amount();
+    held.mappings = 0;  // the kernel has ended the mount
+    if (held.salvaged > 0 && !salvage.progressing()) {
         status = Status(Errc::io, "files could not be saved in a recovery directory");
-    uint64_t left = flusher_.dirty_bytes() + log.size() + salvage.pending();
-    for (const auto& [ino, inode] : inodes_.all()) {
-        busy = busy || inode->unsaved() || !inode->lease.gone();
-        if (inode->unsaved()) ++left;
-        if (inode->errors.count > 0) status = inode->errors.last;
+        held.salvaged = 0;
     }
+    const bool busy = !held.empty();
     if (left < std::exchange(stopping.left, left)) stopping.until = loop_.now() + stopping.patience;
     if (busy && loop_.now() >= stopping.until) {
         say_unwritten();
@@ -443,20 +499,23 @@ std::string Mount::waits_for(InodeId ino) const {
 }
 
 ClientStatus Mount::status() const {
+    const Losses::Counts& losses = inodes_.losses().counts();
     ClientStatus status;
     status.session = meta_.session();
     status.refusal = meta_.refusal();
-    status.sessions_lost = meta_.counts().sessions_lost + leases_.files_lost() +
-                           known_names_.log().losses() + known_names_.log().replays();
+    status.sessions_lost = meta_.counts().sessions_lost + leases_.files_lost() + losses.of_names +
+                           known_names_.log().replays();
     status.locks_lost = lock_fence.losses();
     status.sessions_lost += status.locks_lost;
     status.recovery_pending = salvage.pending();
-    status.late_errors = inodes_.untold().data_told();
+    status.late_errors = losses.late_errors;
+    status.fences = loss_keeper.fences();
+    status.marked = loss_keeper.marked();
     status.changes_logged = known_names_.log().size();
     status.changes_lost = known_names_.log().changes_lost();
     status.recalls_waited_out = known_names_.kernel().waited_out();
     status.bytes_shared = copier.bytes_shared();
-    status.writes_lost = flusher_.writes_lost();
+    status.writes_lost = losses.of_data;
     status.leader = meta_.leader_address();
     status.lease_valid = meta_.lease_valid();
     status.open_inodes = inodes_.all().size();

@@ -20,6 +20,7 @@
 #include "client/ops/directory_prefetch.h"
 #include "client/ops/holes.h"
 #include "client/ops/lock_fence.h"
+#include "client/ops/loss_keeper.h"
 #include "client/ops/names.h"
 #include "client/ops/salvage.h"
 #include "client/ops/space.h"
@@ -28,6 +29,8 @@
 #include "common/rpc/lanes.h"
 
 namespace lumeofs::client {
+
+struct Holdings;
 
 class Mount {
 public:
@@ -41,8 +44,11 @@ public:
     // For `lumeofs client list`.
     void describe_host(std::string kernel_release, bool restarts);
     void flush_all(const Task& done);
+    // The barrier: everything acknowledged so far is committed or salvaged, or it reports a loss.
     void sync_all(const Caller& caller, StatusDone done);
+    Holdings holdings();
     void count_view(InodeId number, int64_t more) { meta_.views.count(number, more); }
+    Losses& losses() { return inodes_.losses(); }
     KernelView& kernel() { return known_names_.kernel(); }
     MetaClient& meta() { return meta_; }
     ChunkClient& chunks() { return chunks_; }
@@ -57,9 +63,10 @@ private:
     void connect();
     MetaEvents meta_events();
     void on_recall(const wire::RecallT& recall);
-    void on_log_lost(const std::deque<NameLog::Entry>& entries);
+    void on_log_lost(const std::deque<NameLog::Entry>& entries, Errc why);
     void on_change_failed(const NameLog::Entry& entry);
-    void report(wire::RenewT* renewal) const;
+    void report(wire::RenewT* renewal);
+    std::string why_stop_is_unconfirmed();
     void forget_names();
     void remember_paths();
     ChunkEvents chunk_events();
@@ -95,7 +102,8 @@ private:
     Atimes atimes_;
     Timer tick_timer_;
     std::string kernel_release_;
-    bool restarts_ = false;  // after a crash
+    bool restarts_ = false;        // after a crash
+    uint64_t confirmed_stop_ = 0;  // in the last renewal
 
 public:
     OpTracker tracker;
@@ -111,13 +119,22 @@ public:
     Writer writer;
     ViewFiles view_files;
     Copier copier;
-    Space space{
-        known_names_, chunks_, leases_, flusher_, pages, attributes, reader, quotas_, lost_locks};
+    Space space{known_names_,
+                chunks_,
+                leases_,
+                flusher_,
+                pages,
+                attributes,
+                reader,
+                quotas_,
+                lost_locks,
+                inodes_.losses()};
     Holes holes;
     MetadataBudget::Account kernel_nodes{metadata_budget_, [](uint64_t) {}};
     AppendCalls appends{loop_, inodes_, pages, options_};
     DirectoryPrefetch prefetch{metadata_budget_, known_names_, inodes_, files, reader};
     Salvage salvage{loop_, recovery_paths_, inodes_, changes, files, writer};
+    LossKeeper loss_keeper{loop_, known_names_, inodes_, options_};
     LockFence lock_fence{options_, meta_, inodes_, known_names_.log(), leases_, pages, locks};
 };
 

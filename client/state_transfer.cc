@@ -7,6 +7,7 @@
 
 #include "client/mount.h"
 #include "client/rpc/convert.h"
+#include "client/saved_losses.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 
@@ -48,6 +49,7 @@ HandlePtr restored_handle(const wire::SavedHandleT& saved) {
     file->flags = saved.flags;
     file->opener = saved.opener;
     file->cached = saved.cached;
+    if (saved.has_author) file->author = Author{saved.author_group, saved.author_uid};
     file->writer = (saved.flags & OpenMode::kAccess) != 0;
     if (saved.directory) file->listing.emplace().end_cookie = saved.end_cookie;
     return file;
@@ -81,8 +83,7 @@ wire::SavedClientT StateTransfer::save() {
     });
     for (const PageVersions::Entry& pages : mount_.inodes_.page_versions().all())
         state.page_versions.emplace_back(pages.ino.value, pages.version);
-    state.losses = std::make_unique<wire::SavedLossesT>();
-    mount_.inodes_.untold().save(state.losses.get());
+    save_losses(mount_.losses(), &state);
     return state;
 }
 
@@ -102,8 +103,9 @@ void StateTransfer::save_handles(wire::SavedClientT* state) const {
         }
         const Inode& inode = *file->inode;
         saved.lost = inode.lost;
-        if (file->errors_told != inode.errors.count)
-            saved.errc = static_cast<uint16_t>(inode.errors.last.code());
+        saved.has_author = file->author.has_value();
+        saved.author_group = file->author.value_or(Author()).group;
+        saved.author_uid = file->author.value_or(Author()).uid;
         saved.attr = std::make_unique<wire::AttrT>();
         put_attr(inode.shown(), saved.attr.get());
     }
@@ -127,11 +129,7 @@ void StateTransfer::resume(const wire::SavedClientT& state) {
     for (const wire::SavedPageVersion& pages : state.page_versions)
         mount_.inodes_.page_versions().set(InodeId{pages.ino()}, pages.version());
     mount_.names.set_root(InodeId{state.root});
-    if (state.losses) mount_.inodes_.untold().restore(*state.losses);
-    if (state.losses && !state.session) {
-        const std::vector<InodeId> lost = mount_.inodes_.untold().inodes();
-        mount_.inodes_.untold().note_crash(std::set(lost.begin(), lost.end()).size());
-    }
+    restore_losses(state, &mount_.losses());
     mount_.inodes_.skip_handles_to(state.last_handle);
     if (state.session) mount_.chunks_.skip_writes_to(state.session->write_number);
     mount_.connect();
@@ -173,6 +171,8 @@ void StateTransfer::restore_handles(const wire::SavedClientT& state) {
         if (session_ == 0 && writes && !mount_.lost_locks.check(saved->opener).is_ok())
             fenced.insert(saved->ino);
     }
+    // The next holder of that lock expects such a loss, and must be able to sync its repair.
+    for (const uint64_t ino : fenced) mount_.losses().forget_sync_error(InodeId{ino});
     std::map<InodeId, InodePtr> lost;
     for (const auto& saved : state.handles) {
         const HandlePtr file = inodes.handle(saved->id);
@@ -189,14 +189,8 @@ void StateTransfer::restore_handles(const wire::SavedClientT& state) {
         inode.pages.has_stores |= saved->has_stores;
         inode.opens.count(*file);
         if (saved->attr) inode.opens.attr = to_attr(*saved->attr);
-        if (saved->errc == 0) continue;
-        inode.errors.last = Status(static_cast<Errc>(saved->errc));
-        inode.errors.count = 1;
-    }
-    for (const auto& saved : state.handles) {
-        Handle& file = *inodes.handle(saved->id);
-        if (file.inode && saved->errc == 0)
-            file.errors_told = file.errors_shown = file.inode->errors.count;
+        // Its program may have synced it (A7).
+        if (file->writer) mount_.acks_.synced().add(file->ino);
     }
     if (session_ != 0) return;
     for (const auto& [ino, inode] : lost) {

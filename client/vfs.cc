@@ -375,7 +375,7 @@ void Vfs::write(Caller caller,
     const HandlePtr file = mount_->handle(handle);
     if (!file || file->is_dir() || !file->writer) return done(Errc::badf);
     // The kernel may name a bystander, who only closes or syncs the file.
-    if (way == Way::of_page) caller = {.op = caller.op};
+    if (way == Way::of_page) caller = {.op = caller.op, .author = caller.author};
     const bool opened_so = (file->flags & OpenMode::kAppend) != 0;
     const bool as_opened = append == Append::as_opened || planted_bug("client.append_as_opened");
     // Now, as it may wait for longer than those writes are known; and again when it is taken in.
@@ -581,7 +581,10 @@ void Vfs::fsyncdir(Caller caller, HandleId handle, StatusDone done) {
     const HandlePtr dir = mount_->handle(handle);
     if (!dir || !dir->is_dir()) return done(Status(Errc::badf));
     done = mount_->tracker.track_status(caller, "fsyncdir", dir->ino, std::move(done));
-    mount_->changes.sync(caller, dir->ino, std::move(done));
+    // The lost operations of a fenced caller may concern any directory.
+    mount_->changes.sync(caller, dir->ino, [=, this](const Status& status) {
+        done(status.is_ok() ? mount_->losses().admit(caller, Losses::Act::create) : status);
+    });
 }
 
 void Vfs::releasedir(HandleId handle) { mount_->names.releasedir(handle); }

@@ -158,7 +158,8 @@ public:
     // Data on stable storage on every member, size and mtime committed. datasync: without mtime
     // alone. All earlier changes of names, too.
     void fsync(Caller caller, HandleId handle, bool datasync, StatusDone done);
-    // All data and names of this mount. An error if any were lost that nobody was told of.
+    // All data and names of this mount. It fails once for each user after a loss, and for as long
+    // as the caller is fenced (inode/losses.h).
     void sync_all(Caller caller, StatusDone done);
     // The last reference to the handle is gone. Answers at once; what is left to do goes on behind.
     void release(HandleId handle, StatusDone done);

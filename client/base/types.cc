@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <cstring>
 
+#include "common/base/text.h"
+
 namespace lumeofs::client {
 
 void ReadData::join() {
@@ -31,6 +33,22 @@ std::vector<DataRange> all_but(std::vector<DataRange> taken, DataRange whole) {
     return rest;
 }
 
+std::string FenceStatus::text() const {
+    constexpr size_t kGroupNameMax = 256;
+    std::string numbers;
+    for (const InodeId ino : inodes) numbers += " " + ino.to_string();
+    return fmt::format(
+        "user {}{} has lost changes to inode{}{}{}, and {} {}rename or link files",
+        author.uid,
+        group.empty() ? "" : " in " + excerpt(group, kGroupNameMax),
+        count == 1 ? "" : "s",
+        numbers,
+        count > inodes.size() ? fmt::format(" and {} more", count - inodes.size()) : "",
+        binds_all ? "nobody can" : "cannot",
+        std::string(stops_creation ? "create, " : "") +
+            (stops_removal ? "remove, truncate, " : ""));
+}
+
 std::string ClientStatus::text() const {
     std::string lines = fmt::format(
         "session {} leader {} lease {} open {} dirty_bytes {} cached_bytes {} meta_requests {} "
@@ -54,6 +72,9 @@ std::string ClientStatus::text() const {
         recovery_pending,
         metadata_bytes,
         metadata_evicted_bytes);
+    for (const FenceStatus& fence : fences) lines += "fenced: " + fence.text() + "\n";
+    for (const InodeId ino : marked)
+        lines += "marked: inode " + ino.to_string() + " has lost data\n";
     for (const auto& op : waiting) {
         lines += fmt::format("waiting {} inode {} pid {} for {} ms: {}\n",
                              op.name,

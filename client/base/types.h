@@ -63,6 +63,17 @@ using HandleId = uint64_t;
 constexpr int32_t unidentified_pid(uint32_t uid) { return ~static_cast<int32_t>(uid & INT32_MAX); }
 constexpr bool is_unidentified(int32_t pid) { return pid < 0; }
 
+// The one who answers for a lost change (inode/losses.h): a user in a control group.
+struct Author {
+    uint64_t group = 0;  // 0: unknown
+    uint32_t uid = 0;    // on this host, before any squash
+
+    auto operator<=>(const Author&) const = default;
+};
+
+// The callers that a loss fences.
+enum class OnLoss : uint8_t { go_on, author, mount };
+
 // On whose behalf. `check`: metad checks permissions too (nobody else has done it: the CLI); a
 // mount with default_permissions leaves it false.
 struct Caller {
@@ -81,6 +92,7 @@ struct Caller {
     std::optional<bool> has_fsetid = {};  // where the kernel says so
     bool keeps_setgid = false;            // the kernel's verdict on a new ACL
     bool has_exact_ids = true;            // with `idmap`, the kernel sends them only for creations
+    Author author = {};
 
     bool waits() const { return is_waited_for(fate); }
 
@@ -296,6 +308,10 @@ struct ClientOptions {
     std::function<bool(int32_t pid)> waits_as_process;
     // Unset: no write call is split.
     std::function<void(int32_t pid, std::function<void(ThreadState)>)> inspect_thread;
+    OnLoss on_loss = OnLoss::go_on;
+    // Answers on the loop with the name of the author's group, or with nothing once it is certain
+    // that the author has no process left. Unset: authors never leave.
+    std::function<void(Author, std::function<void(std::optional<std::string>)>)> find_author;
     std::function<void(DirectoryNews)> follow;  // unset: this client is not told
     std::function<std::vector<uint64_t>(size_t most)> directories;  // that the kernel has
     std::function<Atime(bool directory)> atime = [](bool) { return Atime::never; };
@@ -318,12 +334,25 @@ struct OpStatus {
     Nanos waited = 0;
     std::string waits_for;  // "the metadata leader (3 metads tried)", "chunkd 5", …
 };
+// The losses for which one author is fenced.
+struct FenceStatus {
+    Author author;
+    std::string group;            // its name; "" = not known
+    std::vector<InodeId> inodes;  // the first of the files and directories that lost changes
+    uint64_t count = 0;           // of them all
+    bool stops_removal = false;   // beside renames and links
+    bool stops_creation = false;
+    bool binds_all = false;
+
+    std::string text() const;
+};
+
 // ClientStatus is large on purpose: it has a field for each figure of a mount.
 struct ClientStatus {
     uint64_t session = 0;         // 0 = none
     uint64_t sessions_lost = 0;   // how often the session, a file or the name log was taken from us
     uint64_t writes_lost = 0;     // write-backs that ended in an error, which the program gets
-    uint64_t late_errors = 0;     // those that were told to another program, after an early close
+    uint64_t late_errors = 0;     // errors that calls got for an earlier loss
     uint64_t changes_logged = 0;  // answered, and not durable yet
     uint64_t changes_lost = 0;
     uint64_t locks_lost = 0;          // files whose locks others took during an outage
@@ -346,7 +375,9 @@ struct ClientStatus {
     uint64_t retries = 0;
     uint64_t corrupt_reads = 0;       // replies of a chunkd whose checksum did not match
     std::vector<std::string> inodes;  // those that are in use, in words
-    std::vector<OpStatus> waiting;    // operations that have waited for more than kSlowRequest
+    std::vector<FenceStatus> fences;
+    std::vector<InodeId> marked;    // the first files whose mark only this mount knows
+    std::vector<OpStatus> waiting;  // operations that have waited for more than kSlowRequest
 
     std::string text() const;
 };

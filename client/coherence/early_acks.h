@@ -6,6 +6,7 @@
 //   A2  Such a close concerns a file that has InodeFlags::kDataPending until its data is committed.
 //   A3  Nothing returns from memory while an earlier such call is over a second old.
 //   A4  A removal or truncation commits after the data of all files that were closed before it.
+//   A7  A file that this mount has synced is removed, renamed or replaced only by a commit.
 //
 // With `sole_writer`, a close after pure appends returns from memory too.
 // single-thread: the loop.
@@ -14,6 +15,7 @@
 #include <deque>
 
 #include "client/coherence/flusher.h"
+#include "client/coherence/synced_files.h"
 
 namespace lumeofs::client {
 
@@ -39,6 +41,7 @@ public:
 
     bool has_closed_data() const;  // that is not committed
     void forget_committed();
+    SyncedFiles& synced() { return synced_; }
 
 private:
     struct Closed {
@@ -57,6 +60,7 @@ private:
     Flusher& flusher_;
     const ClientOptions& options_;
     std::deque<Closed> closed_;  // oldest first
+    SyncedFiles synced_;
 };
 
 }  // namespace lumeofs::client

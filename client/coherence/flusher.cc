@@ -65,6 +65,7 @@ void Flusher::skip_empty_commit(Inode& inode) {
     if (!changes.has_only_mark() || inode.busy() || !names_.log().cancel_pending_mark(inode.ino))
         return;
     changes.cancel_mark();
+    inodes_.losses().data_settled(inode.ino, inode.last_change());
 }
 
 bool Flusher::is_short_of_space() const {
@@ -413,26 +414,21 @@ void Flusher::commit_again(const InodePtr& inode, const Commit& commit, const Me
 }
 
 void Flusher::finish_jobs(const InodePtr& inode, uint64_t done) {
+    inodes_.losses().data_settled(inode->ino, done);
     const std::vector<FlushJob> ready = inode->unwritten.take_jobs(inode->lost ? UINT64_MAX : done);
     const Status status = inode->lost ? Status(Errc::io, "the session was ended") : ok_status();
     for (const FlushJob& job : ready) job.done(status);
 }
 
-// Each handle will tell it (writer.cc).
 void Flusher::record_error(Inode& inode, const Status& status) {
-    const Status before = std::exchange(inode.errors.last, to_posix(status, "write-back"));
     // A full cluster fails every piece of a file.
-    if (before.code() != inode.errors.last.code() ||
-        loop_.now() - inode.errors.logged_at >= kMinute) {
-        inode.errors.logged_at = loop_.now();
+    if (failures_logged_.try_emplace({inode.ino, status.code()}, loop_.now()).second) {
         LFS_LOG(
             error, "writing back inode {} failed: {}", inode.ino.to_string(), status.to_string());
     }
-    ++inode.errors.count;
-    ++writes_lost_;
     failed_until_ = loop_.now() + kMinute;
     last_failure_ = status.code();
-    inodes_.untold().note_data(inode.ino, inode.errors.last, inode.unwritten.was_closed_early());
+    inodes_.losses().lose_data(inode, to_posix(status, "write-back").code());
     inode.unwritten.failed();
 }
 
@@ -522,6 +518,8 @@ void Flusher::wait_for_room(Task task) {
 }
 
 void Flusher::flush_late() {
+    std::erase_if(failures_logged_,
+                  [this](const auto& one) { return loop_.now() - one.second >= kMinute; });
     for (const InodePtr& inode : unwritten_files()) {
         if (!inode->dirty() || inode->unwritten.is_awaited() ||
             !inode->unwritten.is_late(loop_.now()))

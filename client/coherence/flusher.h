@@ -13,6 +13,7 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <set>
 #include <vector>
 
@@ -85,7 +86,6 @@ public:
 
     PageBatches& page_batches() { return batches_; }
     uint64_t dirty_bytes() const { return dirty_bytes_; }
-    uint64_t writes_lost() const { return writes_lost_; }
 
 private:
     WriteBackFacts facts_of(const Inode& inode) const;
@@ -132,9 +132,9 @@ private:
     uint64_t borrowable_ = 0;  // from the read cache
     uint64_t dirty_bytes_ = 0;
     uint64_t tail_bytes_ = 0;  // of all files
-    uint64_t writes_lost_ = 0;
     Nanos failed_until_ = 0;
     Errc last_failure_ = Errc::ok;
+    std::map<std::pair<InodeId, Errc>, Nanos> failures_logged_;  // in the last minute
     std::set<InodeId> changed_;  // all files with unwritten changes, and some that had any
     std::deque<Task> room_waiters_;
     SparePool spares_;

@@ -505,6 +505,7 @@ bool Leases::append_again(const InodePtr& inode, const wire::MetaReplyT& grant) 
     for (const WriteBuffer::Piece& piece : pieces)
         inode->write(inode->held->size, piece.data, meta_.cluster_now());
     changes.retarget_jobs();
+    inodes_.losses().data_renumbered(*inode);
     flusher_.account(inode);
     flusher_.flush(inode, [](const Status&) {});
     return true;

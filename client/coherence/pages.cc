@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "client/rpc/convert.h"
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
@@ -43,6 +44,13 @@ std::vector<DataRange> take_refilled(KernelPages& pages, DataRange within, int32
             found.push_back({from, to - from});
     }
     return found;
+}
+
+// A change of our own that commits later would look like a conflict.
+bool may_read_unleased(const Inode& inode) {
+    return inode.opens.mappers > 0 && !inode.pages.has_stores && !inode.unsaved() &&
+           !inode.lease.writes() &&
+           !std::ranges::all_of(inode.pages.held, &KernelPages::Request::is_write);
 }
 
 // Runs `done` when the result is called for the `count`th time.
@@ -233,6 +241,7 @@ void Pages::advance(const InodePtr& inode) {
     if (pages.lease != Under::none || inode->lost) return serve_held(pages);
     if (holds_reads_ && !has_write) return;
     if (is_alone(*inode)) return granted(inode, Under::alone, {});
+    if (meta_.cluster_stop() != 0 && may_read_unleased(*inode)) return serve_unleased(inode);
     if (std::exchange(pages.asking, true)) return;
     if (inode->opens.mappers == 0) return ask_shared(inode);
     leases_.need_write(inode, [this, inode](const Status& status) {
@@ -251,6 +260,38 @@ void Pages::ask_shared(const InodePtr& inode) {
         if (is_void || ends != read_lease_ends_ || inode->opens.mappers > 0) return advance(inode);
         granted(inode, Under::shared, answer.status);
     });
+}
+
+void Pages::serve_unleased(const InodePtr& inode) {
+    if (std::exchange(inode->pages.asks_version, true)) return;
+    wire::GetAttrT op;
+    op.ino = inode->ino.value;
+    meta_.query({}, op, [this, inode](const MetaAnswer& answer) {
+        KernelPages& pages = inode->pages;
+        pages.asks_version = false;
+        if (pages.lease != Under::none || pages.phase != Phase::open || !may_read_unleased(*inode))
+            return advance(inode);
+        const Result<Attr> attr = attr_of(answer);
+        if (!attr) return serve_held(pages, attr.status());
+        pages.unleased_version = attr->data_version;
+        granted(inode, Under::alone, {});
+        take_back(inode);
+    });
+}
+
+Status Pages::check_unleased(const InodePtr& inode, Way way) {
+    std::optional<uint64_t>& version = inode->pages.unleased_version;
+    if (version == inode->held->attr.data_version) version.reset();
+    if (!version || way != Way::of_page || planted_bug("client.unleased_page_unchecked")) return {};
+    loop_.post([this, inode] {
+        if (!inode->lost) abandon(inode);
+    });
+    return {Errc::io, "another client has changed the file since this page was read"};
+}
+
+bool Pages::may_have_stores(const Inode& inode) {
+    return inode.pages.unleased_version ? !inode.pages.write_backs.empty()
+                                        : inode.pending_stores_end() > 0;
 }
 
 void Pages::granted(const InodePtr& inode, Under lease, const Status& status) {
@@ -290,7 +331,10 @@ void Pages::on_recall(const wire::RecallT& recall, const Task& overtaken) {
     const bool in_the_way = (drop && pages.lease == Under::shared) ||
                             (recall.kind == wire::RecallKind::revoke && inode->has_pages_alone()) ||
                             (recall.kind == wire::RecallKind::flush && inode->may_store());
-    if (!in_the_way || planted_bug("client.pages_stay")) return leases_.on_recall(recall);
+    // The sweep of unleased pages may be waiting for the lease that another session asks for.
+    const bool is_unleased = pages.unleased_version && !inode->lease.writes();
+    if (!in_the_way || is_unleased || planted_bug("client.pages_stay"))
+        return leases_.on_recall(recall);
     const bool revokes = recall.kind == wire::RecallKind::revoke;
     pages.revoked |= revokes;
     take_back(inode, [=, this] {
@@ -383,7 +427,13 @@ void Pages::end_batch(const InodePtr& inode) {
 
 void Pages::tick() {
     for (const auto& [ino, inode] : inodes_.all()) {
-        if (inode->has_pages_alone() && !inode->lease.held()) drop_stale(inode);
+        if (inode->has_pages_alone() && !inode->lease.held() && !inode->pages.unleased_version)
+            drop_stale(inode);
+    }
+    if (meta_.cluster_stop() == 0) return;
+    // Reads that came before the news of the stop are waiting for the write lease.
+    for (const auto& [ino, inode] : Inodes::Table(inodes_.all())) {
+        if (inode->pages.asking && !inode->pages.held.empty()) advance(inode);
     }
 }
 
@@ -480,6 +530,7 @@ void Pages::sweep(const InodePtr& inode, Nanos patience) {
         inode->pages.passing.clear();
         inode->pages.refilled.clear();
         inode->pages.valid_end = 0;
+        inode->pages.unleased_version.reset();
         for (const Task& gone : std::exchange(inode->pages.gone, {})) gone();
         end_batch(inode);
         inode->pages.revoked = false;

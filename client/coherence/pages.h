@@ -8,6 +8,10 @@
 // lease, which is then kept until it is recalled. Else any lease of the whole file will do, or
 // the read lease of its attributes.
 //
+// A stopped cluster grants no write lease, and a read(2) looks like a fault. Unless a program is
+// known to store into the file, pages are then served *unleased* and taken back at once. A store
+// into one waits as a write does, and is a conflict if the file has changed by then.
+//
 // Taking them back is a *sweep*, which writes dirty pages back and waits for locked ones:
 //   open      requests for pages are served, when there is a lease
 //   due       the same for a moment, or a page is gone before its store [59 one page, two hosts]
@@ -87,6 +91,10 @@ public:
     void before_setattr(InodeId ino, const SetAttrs& attrs, const Task& done);
     // The kernel writes a page back. Its answer goes through the result.
     Done<uint64_t> track_write_back(const InodePtr& inode, Done<uint64_t> done);
+    // Under the write lease. An error if the write is of an unleased page that is out of date.
+    Status check_unleased(const InodePtr& inode, Way way);
+    // There may be stores that have not become writes here, other than into unleased pages.
+    static bool may_have_stores(const Inode& inode);
     // A handle could map it for writing. Without has_kernel(), nothing more is known.
     bool may_be_mapped(InodeId ino) const;
     // Before a write lock ends. Other mounts that have the file open count on its stores as on
@@ -133,6 +141,7 @@ private:
     bool is_alone(const Inode& inode) const;
     void advance(const InodePtr& inode);
     void ask_shared(const InodePtr& inode);
+    void serve_unleased(const InodePtr& inode);
     void granted(const InodePtr& inode, KernelPages::Lease lease, const Status& status);
     void take_back(const InodePtr& inode, Task gone = {});
     void end_batch(const InodePtr& inode);

@@ -58,6 +58,7 @@ struct Opens {
     Attr attr;                      // as last known, for an open that brings no lease
     bool cacheable = false;         // its read lease may outlast the last close
     bool created = false;           // by a handle that is still open
+    HandleId last_writer = 0;       // it may be closed
     bool was_read = false;
     bool was_appended = false;  // through a handle that is closed
     bool reopened = false;      // and then opened for appending again
@@ -131,6 +132,8 @@ struct KernelPages {
     uint64_t watched_size = 0;   // as SizeWatch saw it last
     uint32_t writes = 0;         // unanswered ones through the pages, which may lock a page
     bool has_stores = false;     // the kernel has written a mapped page back
+    bool asks_version = false;
+    std::optional<uint64_t> unleased_version;  // of the data, if they were read without a lease
 };
 
 // Mapped pages that must reach the cluster together (coherence/page_batches.h).
@@ -142,12 +145,6 @@ struct PageBatch {
     int allocations = 0;
     WriteBuffer::Piece base;  // the chunk's bytes, for the gaps between the pages
     uint64_t base_serial = 0;
-};
-
-struct WriteErrors {
-    uint32_t count = 0;  // each handle tells the newest (writer.cc)
-    Status last;
-    Nanos logged_at = 0;
 };
 
 // The write lease was lost with changes pending, and is being taken again (leases.h).
@@ -175,7 +172,6 @@ struct Inode {
     std::unique_ptr<Held> held;  // while the lease is held, or taken again
     Unwritten unwritten;
     Writers writers;
-    WriteErrors errors;
     KernelPages pages;
     PageBatch page_batch;
 
@@ -270,11 +266,9 @@ struct Handle {
     HandleId id = 0;
     int32_t opener = 0;              // pid
     std::optional<CopyOwner> owner;  // unknown after a handover, and with `idmap`
+    std::optional<Author> author;    // unset if the client that opened it has not recorded one
     bool writer = false;
-    bool cached = false;  // reads go through the kernel's pages
-    // How many failures of write-back an fsync has told, and how many a write has shown.
-    uint32_t errors_told = 0;
-    uint32_t errors_shown = 0;
+    bool cached = false;      // reads go through the kernel's pages
     Nanos closing_until = 0;  // a descriptor was closed; if it was the last, we hear of it by then
     ReadAhead read_ahead;
     // The versions known at the open: if they still hold at the end, the kernel's pages are of

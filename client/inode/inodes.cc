@@ -7,10 +7,13 @@
 
 namespace lumeofs::client {
 
-Inodes::Inodes(std::shared_ptr<CacheBudget> read_budget, MetadataBudget& metadata_budget)
+Inodes::Inodes(std::shared_ptr<CacheBudget> read_budget,
+               MetadataBudget& metadata_budget,
+               OnLoss on_loss)
     : cache_budget_(std::move(read_budget)),
       cached_(metadata_budget, cache_budget_, [this](InodeId ino) { evict(ino); }),
-      page_versions_(metadata_budget) {}
+      page_versions_(metadata_budget),
+      losses_(handles_, on_loss) {}
 
 Inodes::~Inodes() {
     // An inode and its waiters keep each other alive: break the cycle.
@@ -93,6 +96,7 @@ void Inodes::learn(const wire::MetaReplyT& reply) {
     const auto learn_one = [this](const wire::AttrT* attr) {
         const InodePtr inode = attr && attr->mode != 0 ? find(InodeId{attr->ino}) : nullptr;
         if (inode && inode->lease.held()) inode->learn(*attr);
+        if (inode && attr->nlink == 0) losses_.removed(inode->ino);
         if (attr && attr->nlink == 0) evict(InodeId{attr->ino});
     };
     learn_one(reply.attr.get());
@@ -124,7 +128,7 @@ HandlePtr Inodes::handle(HandleId id) const {
 }
 
 bool Inodes::any_unwritten() const {
-    return untold_.any_data() ||
+    return losses_.has_marks() ||
            std::ranges::any_of(inodes_, [](const auto& entry) { return entry.second->dirty(); });
 }
 

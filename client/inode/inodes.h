@@ -19,8 +19,8 @@
 
 #include "client/inode/closed_files.h"
 #include "client/inode/inode.h"
+#include "client/inode/losses.h"
 #include "client/inode/page_versions.h"
-#include "client/inode/untold_losses.h"
 
 namespace lumeofs::client {
 
@@ -28,7 +28,9 @@ class Inodes {
 public:
     using Table = std::map<InodeId, InodePtr>;
 
-    Inodes(std::shared_ptr<CacheBudget> read_budget, MetadataBudget& metadata_budget);
+    Inodes(std::shared_ptr<CacheBudget> read_budget,
+           MetadataBudget& metadata_budget,
+           OnLoss on_loss);
     ~Inodes();
     Inodes(const Inodes&) = delete;
     Inodes& operator=(const Inodes&) = delete;
@@ -70,8 +72,8 @@ public:
     void restore_handle(const HandlePtr& handle) { handles_[handle->id] = handle; }
 
     PageVersions& page_versions() { return page_versions_; }
-    UntoldLosses& untold() { return untold_; }
-    const UntoldLosses& untold() const { return untold_; }
+    Losses& losses() { return losses_; }
+    const Losses& losses() const { return losses_; }
     bool any_unwritten() const;  // a file is dirty, or has lost data
 
     // --- requests that cross
@@ -99,7 +101,7 @@ private:
     int creates_ = 0;             // under way
     std::set<InodeId> given_up_;  // meanwhile
     std::map<InodeId, Cuts> cuts_;
-    UntoldLosses untold_;
+    Losses losses_;
 };
 
 }  // namespace lumeofs::client

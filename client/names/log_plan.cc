@@ -16,7 +16,8 @@ namespace {
 using Plan = std::optional<LogPlan>;
 
 // With these the leader has rules of its own.
-constexpr uint32_t kSpecial = InodeFlags::kProtected | InodeFlags::kCapability;
+constexpr uint32_t kSpecial =
+    InodeFlags::kProtected | InodeFlags::kCapability | InodeFlags::kLostData;
 
 // Of a directory that we write, and in which `name` is known to mean the result.
 std::optional<InodeId> child_in(const NameCache& cache, uint64_t dir, const std::string& name) {

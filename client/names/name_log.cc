@@ -148,6 +148,10 @@ void NameLog::send() {
     if (batch.replay) {
         for (const auto& [ino, effect] : entries_.front().touched)
             batch.seen.emplace_back(ino.value, positions_.at(ino).seen_version);
+        if (const std::optional<Attr>& before = entries_.front().before) {
+            batch.before = std::make_unique<wire::AttrT>();
+            put_attr(*before, batch.before.get());
+        }
     }
     size_t bytes = 0;
     for (const Entry& entry : entries_) {
@@ -217,6 +221,7 @@ void NameLog::retire_answered() {
             if (entries_.size() == 1 || !entries_[1].answered) break;
         }
         const Entry entry = pop();
+        if (!entry.done && outcome.status.is_ok() && on_committed_) on_committed_(entry, answered_);
         replay_.sent = false;
         wake(Status());
         lay_over(outcome.reply.attr.get());
@@ -257,14 +262,13 @@ void NameLog::drop_all(const Status& why) {
     while (!entries_.empty()) dropped.push_back(pop());
     if (changes > 0) {
         LFS_LOG(error,
-                "the last {} directory changes are lost, and fsync will report it: {}",
+                "the last {} directory changes are lost: {}",
                 changes,
                 why.code() == Errc::recall
                     ? "other clients took over while this mount was disconnected"
                     : why.to_string());
-        ++losses_;
         changes_lost_ += changes;
-        on_lost_(dropped);
+        on_lost_(dropped, why.code());
     }
     wake(changes > 0 ? Status(Errc::io, "earlier directory changes were lost") : Status());
     const Errc again = why.code() == Errc::no_session ? Errc::no_session : Errc::recall;

@@ -16,6 +16,7 @@
 
 #include <deque>
 #include <map>
+#include <optional>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -45,11 +46,12 @@ public:
         Nanos appended_at = 0;
         bool answered = false;                // by the leader
         std::shared_ptr<MetaAnswer> outcome;  // null: plain success
+        std::optional<Attr> before;           // of its subject, for a replay (R2)
 
         bool must_succeed() const { return !done || op.vital; }
     };
     // Changes that were answered will never be carried out. Comes before any `done` of them.
-    using Lost = std::function<void(const std::deque<Entry>&)>;
+    using Lost = std::function<void(const std::deque<Entry>&, Errc why)>;
 
     NameLog(Loop& loop, MetaClient& meta, Lost on_lost)
         : loop_(loop), meta_(meta), on_lost_(std::move(on_lost)), timer_(loop) {}
@@ -90,9 +92,12 @@ public:
     uint64_t replays() const { return replay_.count; }
     const std::deque<Entry>& entries() const { return entries_; }
 
+    // Called for each change that was answered from memory, once the leader has it.
+    using Committed = std::function<void(const Entry&, uint64_t position)>;
+    void on_committed(Committed tell) { on_committed_ = std::move(tell); }
+
     void lose_session();
     void say_left() const;  // in the log file, when the mount gives up
-    uint64_t losses() const { return losses_; }
     uint64_t changes_lost() const { return changes_lost_; }
 
 private:
@@ -129,6 +134,7 @@ private:
     Loop& loop_;
     MetaClient& meta_;
     const Lost on_lost_;
+    Committed on_committed_;
     std::deque<Entry> entries_;
     size_t bytes_ = 0;
     uint64_t answered_ = 0;  // position
@@ -143,7 +149,6 @@ private:
     Nanos interval_ends_ = 0;
     uint64_t sending_ = 0;  // number of the batch under way
     uint64_t last_batch_ = 0;
-    uint64_t losses_ = 0;
     uint64_t changes_lost_ = 0;
     Replay replay_;
     Timer timer_;

@@ -208,6 +208,11 @@ void WrittenDirectories::give_all_back() {
     }
 }
 
+bool WrittenDirectories::holds_any() const {
+    return std::ranges::any_of(directories_,
+                               [](const auto& one) { return one.second.state == State::held; });
+}
+
 void WrittenDirectories::tick() {
     const Nanos now = loop_.now();
     std::erase_if(directories_, [now](const auto& entry) {

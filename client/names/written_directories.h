@@ -52,6 +52,7 @@ public:
     void on_recall(const wire::RecallT& recall);
     void give_back(InodeId dir);
     void give_all_back();
+    bool holds_any() const;
     void tick();
     void declare(std::vector<wire::OpenRecordT>* records) const;
     void on_lost(InodeId dir);

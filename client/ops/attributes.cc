@@ -122,28 +122,18 @@ void Attributes::setattr(const Caller& caller,
                          Done<Attr> done) {
     if (attrs.size && *attrs.size > kFileSizeLimit) return done(Errc::fbig);
     if (attrs.atime || attrs.atime_now) atimes_.forget(ino);
-    if (attrs.size) {
-        const Task go_on = [=,
-                            this,
-                            inode = inodes_.find(ino),
-                            losses = names_.log().losses(),
-                            failures = flusher_.writes_lost()] {
-            if (flusher_.writes_lost() != failures)
-                return done(Status(Errc::io, "the write-back of an earlier file has failed"));
-            changes_.acks().after_log([=, this] {
-                if (names_.log().losses() != losses ||
-                    (inode && inode->lost && inode->opens.handles > 0))
-                    return done(Status(Errc::io, "earlier changes were lost"));
-                set_size(caller, ino, attrs, done);
-            });
+    if (attrs.size || attrs.mtime_now) {
+        const bool wholly = attrs.size.value_or(0) == 0;
+        done = [=, this, done = std::move(done)](const Result<Attr>& attr) {
+            if (attr) inodes_.losses().rewritten(ino, wholly);
+            done(attr);
         };
-        if (!changes_.acks().wait_for_closed_data({}, go_on)) go_on();
-        return;
     }
+    if (attrs.size) return set_size_in_order(caller, ino, attrs, done);
     const InodePtr inode = inodes_.find(ino);
     if (!inode) return set(caller, ino, attrs, std::move(done));
     if (may_gather(caller, *inode, attrs)) {
-        gather(inode, attrs);
+        gather(caller, inode, attrs);
         return done(inode->shown());
     }
     // The leader checks a change of owner against the committed size.
@@ -156,6 +146,29 @@ void Attributes::setattr(const Caller& caller,
         if (inode->lost) return done(Status(Errc::io, "the session was ended"));
         set(caller, ino, attrs, done);
     });
+}
+
+// It follows the files that were closed before it, and the name log (A4).
+void Attributes::set_size_in_order(const Caller& caller,
+                                   InodeId ino,
+                                   const SetAttrs& attrs,
+                                   const Done<Attr>& done) {
+    Losses& losses = inodes_.losses();
+    const auto go_on = [=, this, &losses, inode = inodes_.find(ino), before = losses.counts()] {
+        if (Status data = losses.check_data_since(before); !data.is_ok()) return done(data);
+        changes_.acks().after_log([=, this, &losses] {
+            if (Status log = losses.check_names_since(before); !log.is_ok()) return done(log);
+            if (inode && inode->lost && inode->opens.handles > 0)
+                return done(Status(Errc::io, "earlier changes were lost"));
+            const std::optional<Attr> attr = known(caller, ino);
+            const uint32_t flags = attr ? attr->flags : inode ? inode->shown().flags : 0;
+            const Status may = attr && *attrs.size >= attr->size
+                                   ? Status()
+                                   : losses.admit(caller, Losses::Act::remove, ino, flags);
+            may.is_ok() ? set_size(caller, ino, attrs, done) : done(may);
+        });
+    };
+    if (!changes_.acks().wait_for_closed_data({}, go_on)) go_on();
 }
 
 void Attributes::set_size(const Caller& caller,
@@ -181,7 +194,7 @@ void Attributes::set_size(const Caller& caller,
 // this client dies. After the close it is a change like others: an fsync of anything covers it.
 bool Attributes::may_gather(const Caller& caller, const Inode& inode, const SetAttrs& attrs) const {
     const bool ours = leases_.may_write_now(inode) && !inode.lease.shared();
-    const bool is_written = inode.opens.writers > 0 && !inode.opens.maybe_closed;
+    const bool is_written = inodes_.handle(inode.opens.last_writer) && !inode.opens.maybe_closed;
     if (!ours || !is_written || caller.check || !inode.held->attr_known) return false;
     if (!inode.opens.created && !changes_.acks().allowed().sole_writer) return false;
     const bool only_times = !attrs.mode && !attrs.uid && !attrs.gid;
@@ -189,7 +202,7 @@ bool Attributes::may_gather(const Caller& caller, const Inode& inode, const SetA
     return is_plain(inode.held->attr, attrs) && changes_.quotas().may_gather(caller, inode, attrs);
 }
 
-void Attributes::gather(const InodePtr& inode, const SetAttrs& attrs) {
+void Attributes::gather(const Caller& caller, const InodePtr& inode, const SetAttrs& attrs) {
     changes_.quotas().charge_gathered(*inode, attrs);
     SetAttrs& gathered = inode->held->gathered;
     if (attrs.mode) gathered.mode = *attrs.mode & 07777;
@@ -199,14 +212,17 @@ void Attributes::gather(const InodePtr& inode, const SetAttrs& attrs) {
     if (attrs.mtime) gathered.mtime = attrs.mtime;
     inode->held->changed(meta_.cluster_now());
     inode->unwritten.touch();
+    const HandlePtr writer = inodes_.handle(inode->opens.last_writer);
+    inodes_.losses().buffered(caller, *writer, false);
     flusher_.account(inode);
 }
 
 void Attributes::set(const Caller& caller, InodeId ino, const SetAttrs& attrs, Done<Attr> done) {
     const bool cuts = attrs.size.has_value();
     // A new mtime would clear the mark of a file whose loss nobody has heard of (A2).
-    if ((attrs.mtime || attrs.mtime_now) && inodes_.untold().has_data(ino))
-        return done(inodes_.untold().tell_data(ino, UntoldLosses::Use::open));
+    if (attrs.mtime || attrs.mtime_now) {
+        if (Status lost = inodes_.losses().tell_open(ino); !lost.is_ok()) return done(lost);
+    }
     auto void_data = [this, ino, cuts] {
         const InodePtr inode = inodes_.find(ino);
         if (inode && cuts && !inode->dirty()) inode->void_data();

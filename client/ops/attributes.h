@@ -63,13 +63,17 @@ public:
 private:
     Nanos name_time(const Caller& caller, InodeId parent, const std::string& name, InodeId child);
     void set(const Caller& caller, InodeId ino, const SetAttrs& attrs, Done<Attr> done);
+    void set_size_in_order(const Caller& caller,
+                           InodeId ino,
+                           const SetAttrs& attrs,
+                           const Done<Attr>& done);
     void set_size(const Caller& caller, InodeId ino, const SetAttrs& attrs, Done<Attr> done);
     void resize(const Caller& caller,
                 const InodePtr& inode,
                 const SetAttrs& attrs,
                 Done<Attr> done);
     bool may_gather(const Caller& caller, const Inode& inode, const SetAttrs& attrs) const;
-    void gather(const InodePtr& inode, const SetAttrs& attrs);
+    void gather(const Caller& caller, const InodePtr& inode, const SetAttrs& attrs);
 
     MetaClient& meta_;
     KnownNames& names_;

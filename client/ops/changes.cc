@@ -15,7 +15,35 @@ namespace {
 
 constexpr Nanos kBetweenRemovals = 20 * kMillisecond;
 
+std::optional<Losses::Act> act_of(const wire::MutationOpUnion& op) {
+    if (op.AsMake()) return Losses::Act::create;
+    if (op.AsUnlink()) return Losses::Act::remove;
+    if (op.AsRename() || op.AsLink()) return Losses::Act::rename;
+    return std::nullopt;
+}
+
 }  // namespace
+
+void Changes::begin(const ChangePtr& change) {
+    Losses& losses = inodes_.losses();
+    if (names_view(change->op)) {
+        const std::optional<Losses::Act> act = act_of(change->op);
+        if (Status may = act ? losses.admit(change->caller, *act) : Status(); !may.is_ok())
+            return change->done({may, {}});
+        return change_view(meta_, names_, change->caller, change->op, change->done);
+    }
+    change->began = losses.counts();
+    if (change->op.AsMake() && losses.has_fences()) {
+        change->done =
+            [&losses, before = change->began, done = std::move(change->done)](MetaAnswer answer) {
+                if (answer.status.is_ok() && answer.reply.attr && !answer.reply.existed)
+                    losses.created(InodeId{answer.reply.attr->ino}, before);
+                done(std::move(answer));
+            };
+    }
+    if (acks_.allowed().sole_writer) watch_for_bulk(*change);
+    run(change);
+}
 
 void Changes::run(const ChangePtr& change) {
     for (Phase phase = Phase::check;;) {
@@ -38,8 +66,19 @@ Task Changes::again(const ChangePtr& change) {
 // --- phases
 
 Changes::Phase Changes::check(const ChangePtr& change) {
-    if (names_.log().losses() != change->losses) {
-        change->done({Status(Errc::io, "earlier directory changes were lost"), {}});
+    Losses& losses = inodes_.losses();
+    Status may = losses.check_names_since(change->began);
+    if (const std::optional<Losses::Act> act = act_of(change->op); act && may.is_ok()) {
+        const std::optional<Attr>& victim = change->victim;
+        may = losses.admit(
+            change->caller, *act, victim ? victim->ino : InodeId{}, victim ? victim->flags : 0);
+        if (!may.is_ok() && act == Losses::Act::remove && !victim) {
+            find_victim(change);  // the fence may spare it
+            return Phase::suspended;
+        }
+    }
+    if (!may.is_ok()) {
+        change->done({may, {}});
         return Phase::suspended;
     }
     change->plan.reset();
@@ -86,8 +125,7 @@ Changes::Phase Changes::write_data(const ChangePtr& change) {
     const auto* rename = change->op.AsRename();
     const std::optional<LogPlan>& plan = change->plan;
     const bool is_needed =
-        link ||
-        (rename && (!plan || plan->victim || inodes_.untold().fails_new_name(plan->subject)));
+        link || (rename && (!plan || plan->victim || inodes_.losses().is_marked(plan->subject)));
     if (!is_needed || change->next_data_phase > Phase::write_data) return Phase::follow_closed_data;
     change->next_data_phase = Phase::follow_closed_data;
     const Task then = again(change);
@@ -111,9 +149,9 @@ Changes::Phase Changes::follow_closed_data(const ChangePtr& change) {
     if (!is_needed || change->next_data_phase > Phase::follow_closed_data) return Phase::submit;
     change->next_data_phase = Phase::submit;
     const bool is_last_name = victim && names_.attr(victim)->nlink == 1;
-    const Task written = [=, this, failures = flusher_.writes_lost()] {
-        if (flusher_.writes_lost() == failures) return run(change);
-        change->done({Status(Errc::io, "the write-back of an earlier file has failed"), {}});
+    const Task written = [=, this, before = inodes_.losses().counts()] {
+        const Status status = inodes_.losses().check_data_since(before);
+        status.is_ok() ? run(change) : change->done({status, {}});
     };
     const bool waits = acks_.wait_for_closed_data(is_last_name ? victim : InodeId{}, written);
     return waits ? Phase::suspended : Phase::submit;
@@ -135,6 +173,16 @@ Changes::Phase Changes::submit(const ChangePtr& change) {
 
 // --- their parts
 
+void Changes::find_victim(const ChangePtr& change) {
+    const wire::UnlinkT& op = *change->op.AsUnlink();
+    names_.lookup({}, InodeId{op.parent}, op.name, [=, this](const MetaAnswer& found) {
+        const Result<Attr> attr = attr_of(found);
+        if (!attr) return change->done({attr.status(), {}});
+        change->victim = *attr;
+        run(change);
+    });
+}
+
 void Changes::after_data(const ChangePtr& change,
                          InodeId dir,
                          const std::string& name,
@@ -150,12 +198,9 @@ void Changes::after_data(const ChangePtr& change,
 
 void Changes::after_data(const ChangePtr& change, InodeId ino, const Task& then) {
     const InodePtr file = planted_bug("client.name_before_data") ? nullptr : inodes_.find(ino);
-    const auto written = [=, this, errors = file ? file->errors.count : 0](Status status) {
-        if (file && file->errors.count != errors) status = file->errors.last;
-        if (change->caller.waits()) {
-            const Status late = inodes_.untold().tell_data(ino, UntoldLosses::Use::new_name);
-            if (!late.is_ok()) status = late;
-        }
+    const auto written = [=, this](const Status& flushed) {
+        const Status may = inodes_.losses().admit(change->caller, Losses::Act::rename, ino);
+        const Status status = may.is_ok() ? flushed : may;
         status.is_ok() ? then() : change->done({status, {}});
     };
     if (file && !flusher_.send_ahead(file)) return flusher_.flush(file, written);
@@ -171,6 +216,9 @@ std::optional<LogPlan> Changes::plan_of(const Change& change) const {
     const NameCache& cache = names_.cache();
     std::optional<LogPlan> plan = plan_change(cache, change.op);
     if (!plan) return plan;
+    const bool moves_synced = (change.op.AsRename() && acks_.synced().contains(plan->subject)) ||
+                              (plan->victim && acks_.synced().contains(plan->victim));
+    if (moves_synced && !planted_bug("client.synced_removal_logged")) return std::nullopt;
     if (wire::attributes_changed_by(change.op)) {
         const wire::IdMap* ids = meta_.exported() ? meta_.exported()->ids.get() : nullptr;
         if ((wire::changes_acl(change.op) && !directories_.logs_acls()) ||
@@ -226,6 +274,17 @@ void Changes::commit(const ChangePtr& change) {
             done(std::move(answer));
         };
     }
+    if ((change->op.AsUnlink() || change->op.AsRename()) && !acks_.synced().empty()) {
+        done = [this, done = std::move(done)](MetaAnswer answer) {
+            const auto forget = [this](const wire::AttrT* attr) {
+                if (attr && attr->mode != 0 && attr->nlink == 0)
+                    acks_.synced().removed(InodeId{attr->ino});
+            };
+            forget(answer.reply.attr.get());
+            for (const auto& attr : answer.reply.changed) forget(attr.get());
+            done(std::move(answer));
+        };
+    }
     names_.change(change->caller, std::move(change->op), std::move(done));
 }
 
@@ -241,6 +300,7 @@ void Changes::answer(Change& change, LogPlan plan) {
         const std::optional<Attr> before = cache.attr(ino);
         meta_.observe_time(before->ctime_ns);
         names_.log().note_version(ino, before->version);
+        if (ino == plan.subject) entry.before = before;
     }
     logged.time_ns = names_.log().next_time();
     logged.caller = to_wire(change.caller);
@@ -252,6 +312,9 @@ void Changes::answer(Change& change, LogPlan plan) {
     MetaAnswer answer;
     quotas_.charge(change.caller, change.op, &answer.reply);
     if (auto* make = change.op.AsMake()) {
+        const bool writer = (make->open_flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
+        // An exclusive creation may be a claim, on which its program acts without a further call.
+        answer.exposed_by_opener = writer && !make->exclusive;
         make->exclusive = true;
         plan.subject = names_.log().next_inode();
         logged.ino = plan.subject.value;
@@ -262,7 +325,6 @@ void Changes::answer(Change& change, LogPlan plan) {
         cache.add_made(made, parent);
         if (S_ISDIR(make->mode)) directories_.made(plan.subject, parent);
         plan.touched.emplace_back(plan.subject, nullptr);
-        const bool writer = (make->open_flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
         answer.reply.lease = writer ? wire::LeaseMode::write : wire::LeaseMode::read;
         answer.reply.grant_number = 1;
         answer.data_pending = make->data_pending = writer && acks_.allowed().close;
@@ -281,6 +343,10 @@ void Changes::answer(Change& change, LogPlan plan) {
     if (change.op.AsUnlink()) removing_until_ = logged.time_ns + kBetweenRemovals;
     entry.thread = change.caller.pid;
     entry.touched = std::move(plan.touched);
+    for (const auto& [ino, effect] : entry.touched) {
+        if (!answer.exposed_by_opener)
+            inodes_.losses().logged(change.caller, ino, names_.log().end() + 1);
+    }
     logged.op = std::move(change.op);
     names_.log().append(std::move(entry));
     if (removes_directory) directories_.removed(plan.victim);
@@ -301,14 +367,14 @@ void Changes::before_listing(const Caller& caller, InodeId dir, const Task& list
 // --- fsync
 
 void Changes::sync(const Caller& caller, InodeId ino, StatusDone done) {
+    if (ino && acks_.allowed().names) acks_.synced().add(ino);
     NameLog& log = names_.log();
     const uint64_t end = planted_bug("client.sync_without_names") ? 0 : log.end();
     log.hurry(end);
     log.when_answered(end, [=, this, done = std::move(done)](const Status& status) {
         if (!caller.waits()) return done(status);
-        UntoldLosses& untold = inodes_.untold();
-        const Status lost =
-            ino ? untold.tell_fsync(ino, caller.pid) : untold.tell_sync_of_all(caller.uid);
+        Losses& losses = inodes_.losses();
+        const Status lost = ino ? losses.tell_fsync(caller, ino) : losses.tell_barrier(caller);
         done(lost.is_ok() ? status : lost);
     });
 }

@@ -47,11 +47,7 @@ public:
     void carry_out(const Caller& caller, T op, MetaDone done) {
         auto change = std::make_shared<Change>(Change{caller, {}, std::move(done)});
         change->op.Set(std::move(op));
-        if (names_view(change->op))
-            return change_view(meta_, names_, caller, change->op, change->done);
-        change->losses = names_.log().losses();
-        if (acks_.allowed().sole_writer) watch_for_bulk(*change);
-        run(change);
+        begin(change);
     }
 
     EarlyAcks& acks() const { return acks_; }
@@ -65,7 +61,7 @@ public:
     void before_listing(const Caller& caller, InodeId dir, const Task& list);
 
     // For an fsync of the inode: all changes so far are durable. It tells of earlier losses.
-    // 0: for a sync of the whole mount.
+    // 0: for a barrier of the whole mount.
     void sync(const Caller& caller, InodeId ino, StatusDone done);
 
 private:
@@ -83,10 +79,11 @@ private:
         Caller caller;
         wire::MutationOpUnion op;
         MetaDone done;
-        uint64_t losses = 0;  // of the log, when it began
+        Losses::Counts began = {};
         bool is_bulk = false;
         InodeId directory = {};  // whose lease may cover a change of attributes
 
+        std::optional<Attr> victim = {};  // of an Unlink; looked up only for a fenced caller
         size_t leases_tried = 0;
         bool lease_refused = false;
         Phase next_data_phase = Phase::write_data;  // the earlier ones are not repeated
@@ -97,6 +94,7 @@ private:
     };
     using ChangePtr = std::shared_ptr<Change>;
 
+    void begin(const ChangePtr& change);
     void run(const ChangePtr& change);
     Task again(const ChangePtr& change);
     // Each returns the next phase.
@@ -112,6 +110,7 @@ private:
                     const std::string& name,
                     const Task& then);
     void after_data(const ChangePtr& change, InodeId ino, const Task& then);
+    void find_victim(const ChangePtr& change);
     void watch_for_bulk(Change& change);
     void commit(const ChangePtr& change);
     std::optional<LogPlan> plan_of(const Change& change) const;

@@ -20,6 +20,8 @@ constexpr Nanos kGatherReleases = 5 * kMillisecond;
 constexpr uint64_t kCachedSizeMax = kChunkSize;
 constexpr size_t kLingeringMax = 1024;
 constexpr Nanos kPauseAfterRefusedBatch = 10 * kSecond;
+// In a stopped cluster a writer waits outside of Opens::ask(), so that readers can pass it.
+constexpr Nanos kPauseWhileStopped = 250 * kMillisecond;
 
 bool wants_write(uint32_t flags) { return (flags & OpenMode::kAccess) != 0; }
 
@@ -51,12 +53,10 @@ OpenFiles::OpenFiles(Loop& loop,
 
 void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Opened> done) {
     if (inodes_.wait_for_cut(ino, [=, this] { open(caller, ino, flags, done); })) return;
-    UntoldLosses& untold = inodes_.untold();
     if ((flags & OpenMode::kInternal) == 0) {
-        if (Status lost = untold.tell_data(ino, UntoldLosses::Use::open); !lost.is_ok())
-            return done(lost);
+        if (Status lost = inodes_.losses().tell_open(ino); !lost.is_ok()) return done(lost);
     }
-    if ((flags & OpenMode::kTruncate) != 0) untold.forget_data(ino);
+    if (inodes_.losses().was_open_at_loss(ino)) flags |= OpenMode::kAsStored;
     const InodePtr inode = inodes_.obtain(ino);
     ++inode->opens.pending;
     make_known(inode, flags, [=, this](const Status& status) {
@@ -66,9 +66,13 @@ void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Ope
         }
         if (!status.is_ok()) {
             close_if_unused(inode);
-            return done(status);
+            if (status.code() != Errc::unavailable) return done(status);
+            loop_.after(kPauseWhileStopped, [=, this] {
+                caller.waits() ? open(caller, ino, flags, done) : done(status);
+            });
+            return;
         }
-        add_handle(inode, caller, flags, done);
+        add_handle(inode, caller, flags, {}, done);
     });
 }
 
@@ -107,25 +111,31 @@ void OpenFiles::open_ahead(const std::vector<InodeId>& files) {
 
 void OpenFiles::reopen(const InodePtr& inode, const StatusDone& done) {
     const bool writer = inode->opens.writers > 0, executes = inode->opens.execution.handles > 0;
-    inode->opens.ask([=, this] {
-        wire::OpenT op;
-        op.ino = inode->ino.value;
-        op.flags = (writer ? kOpenWrite : kOpen) | (executes ? kOpenExecute : 0);
-        inode->opens.asked_flags = op.flags;
-        op.shares = true;
-        const uint64_t times = inode->lease.times_given_back();
-        meta_.session_request(op, [=, this](const MetaAnswer& answer) {
-            done(answer.status);
-            if (answer.status.is_ok() && !inode->lost) {
-                inode->opens.registered = true;
-                inode->opens.registered_writer = writer;
-                inode->opens.execution.registered = executes;
-                leases_.take(inode, times, answer.reply);
-                locks_.opened(inode->ino, answer.reply);
-            }
-            inode->opens.answered();
-            leases_.advance(inode);
-        });
+    const uint32_t flags = (writer ? kOpenWrite : kOpen) | (executes ? kOpenExecute : 0);
+    inode->opens.ask([=, this] { send_reopen(inode, flags, done); });
+}
+
+void OpenFiles::send_reopen(const InodePtr& inode, uint32_t flags, const StatusDone& done) {
+    wire::OpenT op;
+    op.ino = inode->ino.value;
+    op.flags = inode->opens.asked_flags = flags;
+    op.shares = true;
+    const uint64_t times = inode->lease.times_given_back();
+    meta_.session_request(op, [=, this](const MetaAnswer& answer) {
+        if (answer.reply.waits_for_start && !inode->lost) {
+            loop_.after(kPauseWhileStopped, [=, this] { send_reopen(inode, flags, done); });
+            return;
+        }
+        done(answer.status);
+        if (answer.status.is_ok() && !inode->lost) {
+            inode->opens.registered = true;
+            inode->opens.registered_writer = (flags & kOpenWrite) == kOpenWrite;
+            inode->opens.execution.registered = (flags & kOpenExecute) != 0;
+            leases_.take(inode, times, answer.reply);
+            locks_.opened(inode->ino, answer.reply);
+        }
+        inode->opens.answered();
+        leases_.advance(inode);
     });
 }
 
@@ -165,7 +175,9 @@ void OpenFiles::make_known(const InodePtr& inode, uint32_t flags, StatusDone don
                 locks_.opened(inode->ino, answer.reply);
             }
             // A create that found the file has opened it at the leader, so it needs a Release.
-            if (answer.status.code() == Errc::txtbsy) inode->opens.registered = true;
+            // So may an Open that was waiting for a recall when the cluster stopped.
+            if (answer.status.code() == Errc::txtbsy || answer.reply.waits_for_start)
+                inode->opens.registered = true;
             done(answer.status.is_ok() && !is_own ? check_complete(answer.reply, flags)
                                                   : answer.status);
             inode->opens.answered();
@@ -177,6 +189,7 @@ void OpenFiles::make_known(const InodePtr& inode, uint32_t flags, StatusDone don
 void OpenFiles::add_handle(const InodePtr& inode,
                            const Caller& caller,
                            uint32_t flags,
+                           const MetaAnswer& created,
                            Done<Opened> done) {
     auto file = std::make_shared<Handle>();
     file->inode = inode;
@@ -186,7 +199,7 @@ void OpenFiles::add_handle(const InodePtr& inode,
     file->writer = wants_write(flags);
     if (caller.has_exact_ids) file->owner = CopyOwner{caller.uid, caller.gid, file->may_map()};
     if (!file->writer && inode->held) inode->held->mtime_committed = false;  // it may be a backup
-    file->errors_told = file->errors_shown = inode->errors.count;
+    file->author = caller.author;
     inode->opens.wanted_elsewhere = false;
     if (file->writer) inode->opens.maybe_closed = false;
     if (file->writer) names_.kernel().forget_attr(inode->ino);  // a write may change its mode
@@ -201,8 +214,14 @@ void OpenFiles::add_handle(const InodePtr& inode,
         no_pages || (file->writer ? file->may_map() && !alone : inode->opens.past > 0);
     file->cached = !opens_direct(flags) && !written_past;
     if (inode->opens.handles == 0) inode->pages.watched_size = inode->shown().size;
-    inode->opens.count(*file);
     const HandleId id = inodes_.open_handle(file);
+    inode->opens.count(*file);
+    if (created.exposed_by_opener) {
+        const InodeId dir = names_.cache().leased_under(file->ino);
+        inodes_.losses().logged_creation(caller, *file, dir, names_.log().position_of(file->ino));
+    }
+    if (created.data_pending)
+        inodes_.losses().buffered(caller, *file, (flags & OpenMode::kAppend) != 0);
     auto answer = [=](bool keep_cache) {
         Opened opened;
         opened.attr = inode->shown();
@@ -312,6 +331,7 @@ void OpenFiles::create(const Caller& caller,
         const bool shared =
             existed && answer.reply.lease == wire::LeaseMode::none && !answer.reply.sole_opener;
         if (in_doubt || shared || !check_complete(answer.reply, rest).is_ok()) {
+            if (answer.exposed_by_opener) inodes_.losses().logged(caller, ino, names_.log().end());
             return open(caller, ino, rest, [=, this](Result<Opened> opened) {
                 const bool removed = existed && opened.code() == Errc::stale;
                 removed ? create(caller, parent, name, mode, flags, done) : done(std::move(opened));
@@ -329,7 +349,7 @@ void OpenFiles::create(const Caller& caller,
             inode->unwritten.mark_pending();
             flusher_.account(inode);
         }
-        add_handle(inode, caller, rest, done);
+        add_handle(inode, caller, rest, answer, done);
     });
 }
 
@@ -340,6 +360,7 @@ void OpenFiles::release(HandleId id) {
     if (!file || file->is_dir()) return;
     inodes_.close_handle(id);
     if (file->is_view()) return;
+    inodes_.losses().released(*file);
     if (file->cached) note_kernel_pages(*file);
     if (file->cached) --file->inode->opens.cached;
     if (file->writer && !file->cached) --file->inode->opens.past;

@@ -79,8 +79,13 @@ public:
     void stop() { timer_.stop(); }
 
 private:
+    void send_reopen(const InodePtr& inode, uint32_t flags, const StatusDone& done);
     void make_known(const InodePtr& inode, uint32_t flags, StatusDone done);
-    void add_handle(const InodePtr& inode, const Caller& caller, uint32_t flags, Done<Opened> done);
+    void add_handle(const InodePtr& inode,
+                    const Caller& caller,
+                    uint32_t flags,
+                    const MetaAnswer& created,
+                    Done<Opened> done);
     void prepare(const HandlePtr& file, const Caller& caller, StatusDone done);
     void close(const InodePtr& inode, bool may_linger);
     bool may_cache(const Inode& inode) const;

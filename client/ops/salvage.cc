@@ -97,7 +97,29 @@ void Salvage::report(const NameLog::Entry& entry) {
 void Salvage::enqueue(File file) {
     if (planted_bug("client.nothing_salvaged")) return;
     queue_.push_back(std::move(file));
-    if (queue_.size() == 1) loop_.post([this] { start(); });
+    if (queue_.size() > 1) return;
+    progressed_at_ = loop_.now();
+    loop_.post([this] { start(); });
+}
+
+void Salvage::when_saved(StatusDone done) {
+    if (progressing()) return waiting_.push_back(std::move(done));
+    if (queue_.empty()) return done(Status());
+    // Its caller can tell a lack of space, which deleting files cures.
+    done(Status(refusal_.code() == Errc::nospc ? Errc::nospc : Errc::io,
+                "files could not be saved in a recovery directory"));
+}
+
+uint64_t Salvage::pending_bytes() const {
+    uint64_t bytes = 0;
+    for (const File& file : queue_) {
+        for (const WriteBuffer::Piece& piece : file.pieces) bytes += piece.data.size();
+    }
+    return bytes;
+}
+
+std::string Salvage::waits_for() const {
+    return "a recovery directory" + (refusal_.is_ok() ? "" : " (" + refusal_.to_string() + ")");
 }
 
 void Salvage::start() {
@@ -200,19 +222,21 @@ void Salvage::finish(const Status& status) {
                                  ? "the unwritten data of inode " + file.attr.ino.to_string()
                                  : kReportName;
     if (status.is_ok()) {
-        inodes_.untold().forget_data(file.copy);  // of earlier attempts
         LFS_LOG(warn, "saved {} in the recovery directory of user {}", what, file.attr.uid);
+        progressed_at_ = loop_.now();
     } else {
-        if (!refused_)
+        if (refusal_.is_ok())
             LFS_LOG(error,
                     "cannot save {} in a recovery directory; retrying: {}",
                     what,
                     status.to_string());
         queue_.push_back(std::move(file));
     }
-    refused_ = !status.is_ok();
-    if (!queue_.empty()) loop_.after(refused_ ? kSalvageRetry << backoff_ : 0, [this] { start(); });
+    refusal_ = status;
+    const Nanos pause = status.is_ok() ? 0 : kSalvageRetry << backoff_;
+    if (!queue_.empty()) loop_.after(pause, [this] { start(); });
     backoff_ = status.code() == Errc::nospc ? std::min(backoff_ + 1, kSalvageDoublingsMax) : 0;
+    for (StatusDone& done : std::exchange(waiting_, {})) when_saved(std::move(done));
 }
 
 }  // namespace lumeofs::client

@@ -43,7 +43,14 @@ public:
 
     size_t pending() const { return queue_.size(); }
     // False if nothing is pending, or the cluster has refused the last attempt.
-    bool progressing() const { return !queue_.empty() && !refused_; }
+    bool progressing() const { return !queue_.empty() && refusal_.is_ok(); }
+    // Calls `done` when nothing is pending, or with the error once the cluster refuses a file.
+    void when_saved(StatusDone done);
+
+    // --- for people, while files are pending
+    uint64_t pending_bytes() const;
+    Nanos stalled_for() const { return loop_.now() - progressed_at_; }
+    std::string waits_for() const;
 
 private:
     struct File {
@@ -75,7 +82,9 @@ private:
     Writer& writer_;
     std::deque<File> queue_;
     HandlePtr handle_;  // of the copy
-    bool refused_ = false;
+    Status refusal_;    // of the last attempt
+    Nanos progressed_at_ = 0;
+    std::vector<StatusDone> waiting_;
     int backoff_ = 0;  // doublings of the pause
     std::string report_text_;
     Nanos outage_ended_ = 0;

@@ -24,7 +24,7 @@ struct Space::Job {
 
     Caller caller;
     InodePtr inode;
-    HandleId handle = 0;
+    HandlePtr file;
     uint32_t mode = 0;
     uint64_t from = 0, end = 0;  // what is left
     StatusDone done;
@@ -33,7 +33,7 @@ struct Space::Job {
     uint64_t step_end = 0;
     bool is_tail_announced = false;
     std::deque<DataRange> ranges = {};
-    uint32_t errors_before = 0;
+    Losses::Counts losses_before = {};
     Task leave = {};
 };
 
@@ -48,7 +48,7 @@ void Space::fallocate(
     if (!hole && (mode & ~(kFallocateKeepSize | kFallocateZeroRange)) != 0)
         return done(Status(Errc::opnotsupp));
     const auto job = std::make_shared<Job>(
-        Job{caller, file->inode, file->id, mode, range.offset, range.end(), std::move(done)});
+        Job{caller, file->inode, file, mode, range.offset, range.end(), std::move(done)});
     hole || range.length <= kChunkSize ? begin_step(job) : check_room(job);
 }
 
@@ -79,10 +79,10 @@ void Space::begin_step(const JobPtr& job) {
     leases_.need_alone(job->inode, job->done, [=, this](const Status& flushed, const Task& leave) {
         job->leave = leave;
         job->is_tail_announced = false;
-        job->errors_before = job->inode->errors.count;
+        job->losses_before = losses_.counts();
         if (!flushed.is_ok()) return end_step(job, flushed);
         if (!job->caller.waits()) return end_step(job, Status(Errc::canceled));
-        if (Status may = lost_locks_.check(job->caller.pid, job->handle); !may.is_ok())
+        if (Status may = lost_locks_.check(job->caller.pid, job->file->id); !may.is_ok())
             return end_step(job, may);
         const bool zeros = job->has(kFallocatePunchHole | kFallocateZeroRange);
         if ((job->held().attr.flags & (zeros ? InodeFlags::kProtected : InodeFlags::kImmutable)) !=
@@ -112,7 +112,9 @@ void Space::end_step(const JobPtr& job, const Status& status) {
         if (code == Errc::recall && !inode->lost) inode->lease.forget();
         if (code == Errc::ok) job->from = job->step_end;
         Status result = code == Errc::recall || code == Errc::conflict ? Status() : status;
-        if (inode->errors.count != job->errors_before) result = inode->errors.last;
+        if (!losses_.check_data_since(job->losses_before).is_ok()) {
+            if (Status own = losses_.check_handle(*job->file); !own.is_ok()) result = own;
+        }
         if (!flushed.is_ok()) result = flushed;
         const bool more = result.is_ok() && job->from < job->end;
         if (more) begin_step(job);

@@ -34,7 +34,8 @@ public:
           Attributes& attributes,
           Reader& reader,
           Quotas& quotas,
-          const LostLocks& lost_locks)
+          const LostLocks& lost_locks,
+          const Losses& losses)
         : names_(names),
           chunks_(chunks),
           leases_(leases),
@@ -43,7 +44,8 @@ public:
           attributes_(attributes),
           reader_(reader),
           quotas_(quotas),
-          lost_locks_(lost_locks) {}
+          lost_locks_(lost_locks),
+          losses_(losses) {}
 
     void fallocate(const Caller& caller,
                    const HandlePtr& file,
@@ -77,6 +79,7 @@ private:
     Reader& reader_;
     Quotas& quotas_;
     const LostLocks& lost_locks_;
+    const Losses& losses_;
 };
 
 }  // namespace lumeofs::client

@@ -10,22 +10,6 @@
 namespace lumeofs::client {
 namespace {
 
-// A failure of write-back is told by each handle's next fsync. Writes and closes say it too, but
-// that does not count: the kernel cuts a large write(2) in parts and makes a short write of an
-// error of a later one, and nobody hears what the end of a program closes.
-Status untold_error(const Handle& file) {
-    const WriteErrors& errors = file.inode->errors;
-    if (file.inode->lost) return Status(Errc::io, "the session was ended");
-    return file.errors_told == errors.count ? ok_status() : errors.last;
-}
-
-// A program that goes on after it was told by a write may do so.
-Status error_for_write(Handle& file) {
-    const uint32_t count = file.inode->errors.count;
-    const bool shown = std::exchange(file.errors_shown, count) == count;
-    return shown && !file.inode->lost ? ok_status() : untold_error(file);
-}
-
 bool too_large(uint64_t offset, const Buffer& data) {
     return offset >= kFileSizeLimit || data.size() > kFileSizeLimit - offset;
 }
@@ -76,7 +60,7 @@ void Writer::write(const Caller& caller,
                    Done<uint64_t> done) {
     const InodePtr inode = file->inode;
     if (!caller.waits()) return;  // interrupted while it waited: it must not happen any more
-    if (auto error = error_for_write(*file); !error.is_ok()) return done(error);
+    if (auto error = losses_.tell_write(*file); !error.is_ok()) return done(error);
     if (job.data.empty()) return done(uint64_t{0});
     if (!job.at_end && too_large(job.offset, job.data)) return done(Errc::fbig);
     if (flusher_.full()) {
@@ -115,6 +99,7 @@ void Writer::admit(const Caller& caller,
     const uint64_t offset = job.at_end ? held.size : job.offset, size = job.data.size();
     if (too_large(offset, job.data)) return done(Errc::fbig);
     if (Status may = lost_locks_.check(caller.pid, file->id); !may.is_ok()) return done(may);
+    if (Status may = pages_.check_unleased(inode, job.way); !may.is_ok()) return done(may);
     const uint32_t forbids = offset == held.size ? InodeFlags::kImmutable : InodeFlags::kProtected;
     if ((held.attr.flags & forbids) != 0) return done(Errc::perm);
     const Quotas::Verdict verdict = caller.recovers
@@ -157,12 +142,16 @@ void Writer::admit(const Caller& caller,
         const DataRange old{from, job.at_end ? kFileSizeLimit - from : size};
         done = pages_.pass(inode, job.way, {caller.pid, offset, job.data}, old, std::move(done));
     }
+    const bool is_through = writes_through(*file, job);
+    losses_.rewritten(inode->ino, false);
+    if (!is_through)
+        losses_.buffered(caller, *file, job.at_end && (file->flags & OpenMode::kTruncate) == 0);
     flusher_.account(inode);
     leases_.note_write(*inode, size);
-    if (writes_through(*file, job)) {
+    if (is_through) {
         leases_.recheck_sharing(inode);
-        return flusher_.flush(inode, [file, size, done](const Status& status) {
-            const Status written = status.is_ok() ? error_for_write(*file) : status;
+        return flusher_.flush(inode, [this, file, size, done](const Status& status) {
+            const Status written = status.is_ok() ? losses_.tell_write(*file) : status;
             if (!written.is_ok()) return done(written);
             done(size);
         });
@@ -174,27 +163,28 @@ void Writer::admit(const Caller& caller,
 
 void Writer::close(const HandlePtr& file, StatusDone done) {
     const InodePtr inode = file->inode;
-    if (inode->lost || !inode->dirty()) return done(untold_error(*file));
-    if (!locks_.has_any(file->ino) && leases_.may_write_now(*inode) && acks_.close_early(*file))
-        return done(untold_error(*file));
+    if (inode->lost || !inode->dirty() ||
+        (!locks_.has_any(file->ino) && leases_.may_write_now(*inode) && acks_.close_early(*file))) {
+        // A shell closes one descriptor of a redirection before its program has written.
+        if (!inode->unwritten.has_only_mark()) losses_.closed(*file);
+        return done(losses_.check_handle(*file));
+    }
     const bool last =
         inode->opens.handles == 1 && inode->opens.pending == 0 && inode->waiters.empty();
     // First, so that the commit carries the release. A mapping outlives the descriptor, and a log
     // that is opened for each line will need the lease again.
     if (last && !inode->has_pages_alone() && !inode->opens.reopened) leases_.wind_down(inode);
     flusher_.flush(inode, [this, file, done = std::move(done)](const Status& status) {
-        acks_.after_log([=] { done(status.is_ok() ? untold_error(*file) : status); });
+        acks_.after_log([=, this] { done(status.is_ok() ? losses_.check_handle(*file) : status); });
     });
 }
 
 void Writer::fsync(const Caller& caller, const HandlePtr& file, bool datasync, StatusDone done) {
-    auto tell = [file, fate = caller.fate, done = std::move(done)](const Status& status) {
-        const Status synced = status.is_ok() ? untold_error(*file) : status;
-        if (is_waited_for(fate)) {
-            file->errors_told = file->errors_shown = file->inode->errors.count;
-            file->inode->unwritten.end_mark();  // later synced data must be readable
-        }
-        done(synced);
+    auto tell = [this, file, fate = caller.fate, done = std::move(done)](const Status& status) {
+        if (!is_waited_for(fate)) return done(status);
+        const Status lost = losses_.tell_fsync(*file);
+        file->inode->unwritten.end_mark();  // later synced data must be readable
+        done(status.is_ok() ? lost : status);
     };
     if (file->inode->lost) return tell(ok_status());
     flusher_.flush(file->inode, datasync, std::move(tell));

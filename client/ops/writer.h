@@ -38,7 +38,8 @@ public:
            Pages& pages,
            Quotas& quotas,
            const Locks& locks,
-           const LostLocks& lost_locks)
+           const LostLocks& lost_locks,
+           Losses& losses)
         : meta_(meta),
           leases_(leases),
           flusher_(flusher),
@@ -46,7 +47,8 @@ public:
           pages_(pages),
           quotas_(quotas),
           locks_(locks),
-          lost_locks_(lost_locks) {}
+          lost_locks_(lost_locks),
+          losses_(losses) {}
 
     // As write(), for a request that may have gone through the kernel's pages.
     void submit(const Caller& caller,
@@ -80,6 +82,7 @@ private:
     Quotas& quotas_;
     const Locks& locks_;
     const LostLocks& lost_locks_;
+    Losses& losses_;
 };
 
 }  // namespace lumeofs::client

@@ -254,7 +254,7 @@ void MetaClient::on_reply(uint64_t id, uint64_t try_number, RpcReply reply) {
         if (session_.number != 0) session_lost();
         return;
     }
-    if (!is_answer(code)) {
+    if (!is_answer(code) && !answer.reply.waits_for_start) {
         request.refusal = answer.reply.text;
         return again_later(id);
     }

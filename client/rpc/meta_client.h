@@ -9,7 +9,8 @@
 //   mutations  wait for a slot, keep it and their sequence number over any number of tries [21].
 //              One that nobody waits for any more when its turn comes is not sent;
 //   queries    are simply asked again;
-//   session    (opens, leases, acknowledgements) belong to the session and end with it.
+//   session    (opens, leases, acknowledgements) belong to the session and end with it. Only an
+//              Open that a stopped cluster refuses is answered so, and repeated by its caller.
 // A request that depends on the name log is held until the leader has that part of it.
 // The session's leases are good until (send of the last renewal that was answered) +
 // shortened(lease).
@@ -54,9 +55,10 @@ namespace lumeofs::client {
 struct MetaAnswer {
     Status status;
     wire::MetaReplyT reply;
-    int tries = 1;              // more than one: an earlier try may have been carried out
-    bool logged = false;        // it comes from memory
-    bool data_pending = false;  // and the new file will have InodeFlags::kDataPending
+    int tries = 1;                   // more than one: an earlier try may have been carried out
+    bool logged = false;             // it comes from memory
+    bool data_pending = false;       // and the new file will have InodeFlags::kDataPending
+    bool exposed_by_opener = false;  // who must call Losses::logged_creation()
 };
 using MetaDone = std::function<void(MetaAnswer)>;
 
@@ -160,6 +162,7 @@ public:
     bool ready() const { return phase_ == Phase::ready; }
     bool roomy() const { return session_.roomy; }  // as the leader has said last
     bool nearly_full() const { return session_.nearly_full; }
+    uint64_t cluster_stop() const { return session_.cluster_stop; }  // its number; 0: it runs
     uint64_t session() const { return session_.number; }
     // The session's name at the chunkds.
     uint64_t writer() const { return session_.writer; }
@@ -200,6 +203,7 @@ private:
         bool roomy = false;
         bool nearly_full = false;
         bool wants_activity = false;
+        uint64_t cluster_stop = 0;
         std::vector<uint32_t> missing_pids;  // the leader asks whether they have exited
 
         void extend(Nanos sent, const wire::MetaReplyT& reply);

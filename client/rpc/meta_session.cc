@@ -386,6 +386,7 @@ void MetaClient::on_renewed(uint64_t link, Nanos sent, RpcReply reply) {
         const bool expired = !lease_valid();
         session_.extend(sent, answer.reply);
         session_.wants_activity = answer.reply.wants_activity;
+        session_.cluster_stop = answer.reply.stop;
         session_.missing_pids = answer.reply.missing_pids;
         opens_.acknowledge(answer.reply.open_report);
         learn(answer.reply);

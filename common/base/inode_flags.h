@@ -50,10 +50,13 @@ struct InodeFlags {
     static constexpr uint32_t kMayLackData = kIncomplete | kDataPending;
     // Format 3: an unchanged recovery copy. Its holes count towards no quota.
     static constexpr uint32_t kRecoveryCopy = 0x4000;
+    // Format 4: a mount has lost acknowledged data of the file. It gets no new name until its data
+    // is changed, or its mtime is set to the present.
+    static constexpr uint32_t kLostData = 0x10000;
     // Format 3: a writer has announced overwrites and has not returned its lease. If it has
     // crashed, only the primaries know the outcome of its last writes [100].
     static constexpr uint32_t kOverwriting = 0x8000;
-    // Format 3: an orphan that a session has open. Clients never see this flag.
+    // Format 3: an open orphan that counts towards quotas. Clients never see this flag.
     static constexpr uint32_t kHeld = 0x100000;
 
     // The flag that says whether an inode has this extended attribute; 0: none does.

@@ -1,0 +1,457 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/inode/losses.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "common/base/planted_bug.h"
+
+namespace lumeofs::client {
+namespace {
+
+constexpr size_t kLossRecordsMax = size_t{256} * 1024;
+constexpr size_t kCreationsNoted = size_t{256} * 1024;
+constexpr size_t kInodesPerFence = 10;
+constexpr LossKind kExposures[] = {LossKind::names, LossKind::data, LossKind::appends};
+
+using Record = std::pair<LossKey, LossEntry>;
+
+std::vector<Record> copy_of(const LossTable::Range& range) { return {range.begin(), range.end()}; }
+
+bool is_lack_of_space(Errc error) { return error == Errc::nospc || error == Errc::dquot; }
+
+bool stops(const LossEntry& fence, Losses::Act act) {
+    if (fence.has(LossEntry::kReported)) return false;
+    switch (act) {
+        case Losses::Act::create: return fence.has(LossEntry::kOfNames);
+        case Losses::Act::remove:
+            return !is_lack_of_space(fence.error) || planted_bug("client.full_volume_fenced");
+        case Losses::Act::rename: break;
+    }
+    return true;
+}
+
+uint8_t flags_of(const Handle& file) { return file.may_map() ? 0 : LossEntry::kWriteOnly; }
+
+Status dead_handle() { return {Errc::io, "the session was ended"}; }
+
+Status lost_earlier(Errc error) { return {error, "earlier changes were lost"}; }
+
+}  // namespace
+
+// --- exposures
+
+void Losses::logged(const Caller& caller, InodeId ino, uint64_t position) {
+    if (caller.recovers) return;  // Salvage repeats its work
+    exposed_.put({LossKind::names, ino, 0, caller.pid, caller.author}, {.number = position});
+}
+
+void Losses::logged_creation(const Caller& caller,
+                             const Handle& file,
+                             InodeId dir,
+                             uint64_t position) {
+    if (caller.recovers) return;
+    if (dir)
+        exposed_.put({LossKind::names, dir, file.id, caller.pid, caller.author},
+                     {.number = position});
+    exposed_.put({LossKind::names, file.ino, file.id, caller.pid, caller.author},
+                 {.flags = flags_of(file), .number = position});
+}
+
+// The author is the opener: that is the shell which goes on after a program has written.
+void Losses::buffered(const Caller& caller, const Handle& file, bool appends) {
+    if (caller.recovers) return;
+    const LossKind kind = appends ? LossKind::appends : LossKind::data;
+    exposed_.put({kind, file.ino, file.id, 0, file.author.value_or(caller.author)},
+                 {.flags = flags_of(file), .number = file.inode->last_change()});
+}
+
+void Losses::closed(const Handle& file) {
+    const bool has_name = !file.inode->held || file.inode->held->attr.nlink > 0;
+    for (const LossKind kind : kExposures) {
+        for (const auto& [key, entry] : copy_of(exposed_.of(kind, file.ino))) {
+            if (key.handle != file.id) continue;
+            const LossKey unreportable{kind, key.ino, 0, key.thread, key.author};
+            const LossEntry* earlier = exposed_.find(unreportable);
+            const uint64_t number = std::max(entry.number, earlier ? earlier->number : 0);
+            if (has_name || kind == LossKind::names) exposed_.put(unreportable, {.number = number});
+            exposed_.erase(key);
+        }
+    }
+}
+
+void Losses::released(const Handle& file) {
+    if (file.writer) closed(file);
+    lost_.erase({LossKind::sync_error, file.ino, file.id});
+    lost_.erase({LossKind::write_error, file.ino, file.id});
+    lost_.erase_if(lost_.of(LossKind::fence, file.ino), [&](const auto& key, const auto& fence) {
+        return key.handle == file.id && fence.has(LossEntry::kReported);
+    });
+}
+
+void Losses::names_committed(InodeId ino, uint64_t position) {
+    exposed_.erase_if(exposed_.of(LossKind::names, ino),
+                      [=](const auto&, const auto& entry) { return entry.number <= position; });
+}
+
+void Losses::data_settled(InodeId ino, uint64_t change) {
+    for (const LossKind kind : {LossKind::data, LossKind::appends}) {
+        exposed_.erase_if(exposed_.of(kind, ino),
+                          [=](const auto&, const auto& entry) { return entry.number <= change; });
+    }
+}
+
+void Losses::data_renumbered(const Inode& inode) {
+    for (const LossKind kind : {LossKind::data, LossKind::appends}) {
+        for (const auto& [key, entry] : copy_of(exposed_.of(kind, inode.ino)))
+            exposed_.put(key, {.flags = entry.flags, .number = inode.last_change()});
+    }
+}
+
+void Losses::removed(InodeId ino) {
+    for (const LossKind kind : {LossKind::data, LossKind::appends}) {
+        exposed_.erase_if(exposed_.of(kind, ino),
+                          [](const auto& key, const auto&) { return key.handle == 0; });
+    }
+}
+
+// --- losses
+
+// The exposures stay until the rest of the file's changes is settled.
+void Losses::lose_data(const Inode& inode, Errc error) {
+    ++counts_.of_data;
+    fail_barriers(error);
+    // Others may have written the file since its lease ended. A commit of ours may be in doubt.
+    const uint64_t foreign_version =
+        inode.lost ? inode.shown().data_version + (inode.unwritten.committing() ? 2 : 1) : 0;
+    for (const LossKind kind : {LossKind::data, LossKind::appends}) {
+        for (const auto& [key, entry] : exposed_.of(kind, inode.ino))
+            lose(key, entry.flags, error, foreign_version);
+    }
+    const LossEntry* mark = mark_of(inode.ino);
+    if (mark && inode.unwritten.mark() == PendingMark::kept)
+        lost_.put({LossKind::mark, inode.ino}, {LossEntry::kKeepsPending, error, foreign_version});
+    if (inode.lost || inode.opens.handles == 0) return;
+    for (const auto& [id, file] : handles_) {
+        if (file->inode.get() != &inode) continue;
+        const uint8_t flags = file->writer ? LossEntry::kOfWriter : 0;
+        lost_.put({LossKind::sync_error, inode.ino, id}, {flags, error});
+        lost_.put({LossKind::write_error, inode.ino, id}, {0, error});
+    }
+}
+
+void Losses::lose_names(Errc error) {
+    ++counts_.of_names;
+    fail_barriers(Errc::io);
+    exposed_.erase_if(exposed_.of(LossKind::names), [&](const auto& key, const auto& entry) {
+        lose(key, entry.flags, is_lack_of_space(error) ? error : Errc::io, 0);
+        return true;
+    });
+}
+
+void Losses::lose_all() {
+    std::set<InodeId> inodes;
+    for (const auto& [key, entry] : LossTable::Records(exposed_.all())) {
+        inodes.insert(key.ino);
+        lose(key, entry.flags, Errc::io, 0);
+        exposed_.erase(key);
+    }
+    counts_.lost_in_crash += inodes.size();
+    if (!inodes.empty()) fail_barriers(Errc::io);
+}
+
+// A program that has a file open for reading too is taken to check its calls, as databases do: its
+// fence would keep it from recovering.
+void Losses::lose(const LossKey& exposure, uint8_t flags, Errc error, uint64_t foreign_version) {
+    const InodeId ino = exposure.ino;
+    const bool of_names = exposure.kind == LossKind::names, is_closed = exposure.handle == 0;
+    const uint8_t cause = of_names ? LossEntry::kOfNames : 0;
+    const bool may_go_unnoticed = is_closed || (flags & LossEntry::kWriteOnly) != 0;
+    if (may_go_unnoticed)
+        raise_fence({LossKind::fence, ino, exposure.handle, 0, exposure.author}, cause, error);
+    put_error({LossKind::sync_error, ino}, cause, of_names ? Errc::io : error);
+    if (exposure.thread != 0)
+        put_error({LossKind::sync_error, {}, 0, exposure.thread}, cause, Errc::io);
+    if (of_names) return;
+    if (is_closed) put_error({LossKind::open_error, ino}, 0, error);
+    if (exposure.kind != LossKind::data) return;
+    const LossEntry* earlier = mark_of(ino);
+    const bool keeps_pending =
+        may_go_unnoticed || (earlier && earlier->has(LossEntry::kKeepsPending));
+    lost_.put({LossKind::mark, ino},
+              {keeps_pending ? LossEntry::kKeepsPending : uint8_t{0}, error, foreign_version});
+}
+
+void Losses::raise_fence(const LossKey& key, uint8_t flags, Errc error) {
+    if (policy_ == OnLoss::go_on || planted_bug("client.loss_fences_nobody")) return;
+    if (!has_fences()) created_after_.clear();
+    LossEntry fence{flags, error, serial_of(counts_)};
+    if (const LossEntry* earlier = lost_.find(key)) {
+        if (earlier->has(LossEntry::kOfNames)) fence.flags |= LossEntry::kOfNames;
+        if (!is_lack_of_space(earlier->error)) fence.error = earlier->error;
+        // The write that reported the last piece's failure has also reported this one.
+        if (earlier->has(LossEntry::kReported)) fence.flags |= LossEntry::kReported;
+    }
+    lost_.put(key, fence);
+}
+
+// Marks and fences end by themselves. Errors that nobody asks for give way to newer ones.
+void Losses::put_error(const LossKey& key, uint8_t flags, Errc error) {
+    if (lost_.all().size() >= kLossRecordsMax) {
+        const LossTable::Range errors = lost_.of(key.kind);
+        const auto old =
+            std::ranges::find_if(errors, [](const auto& one) { return one.first.handle == 0; });
+        if (old != errors.end()) lost_.erase(old->first);
+    }
+    const LossEntry* earlier = lost_.find(key);
+    lost_.put(key, {earlier && earlier->flags != 0 ? earlier->flags : flags, error});
+}
+
+void Losses::fail_barriers(Errc error) {
+    lost_.put({LossKind::barrier_error}, {0, error});
+    lost_.erase_if(lost_.of(LossKind::barrier_told), [](const auto&, const auto&) { return true; });
+}
+
+// --- the rule
+
+bool Losses::binds(const Author& fenced, const Author& caller) const {
+    if (policy_ == OnLoss::mount || planted_bug("client.fence_binds_all_users")) return true;
+    if (fenced.group == 0 || caller.group == 0) return fenced.uid == caller.uid;
+    return fenced.group == caller.group && (fenced.uid == caller.uid || fenced.uid == 0);
+}
+
+// There is a record for each inode, and one user's large loss must not slow all others down.
+const Losses::Fences& Losses::distinct_fences() {
+    if (std::exchange(distinct_at_, lost_.changes()) == lost_.changes()) return distinct_;
+    distinct_.clear();
+    for (const auto& [key, fence] : lost_.of(LossKind::fence)) {
+        const auto same = std::ranges::find_if(distinct_, [&](const auto& one) {
+            return one.first == key.author && one.second.flags == fence.flags &&
+                   one.second.error == fence.error;
+        });
+        if (same == distinct_.end()) {
+            distinct_.emplace_back(key.author, fence);
+        } else {
+            same->second.number = std::max(same->second.number, fence.number);
+        }
+    }
+    return distinct_;
+}
+
+Status Losses::admit(const Caller& caller, Act act, InodeId subject, uint32_t inode_flags) {
+    if (caller.recovers || lost_.all().empty()) return {};
+    const LossEntry* mark = mark_of(subject);
+    if (act == Act::rename && mark && !planted_bug("client.marked_file_renamed")) {
+        ++counts_.late_errors;
+        return {mark->error, "the file has lost data; write it anew, or `touch` it"};
+    }
+    uint64_t spared = 0;  // the fences of this many losses
+    if (act == Act::remove) {
+        if (mark || (inode_flags & InodeFlags::kLostData) != 0) return {};
+        if (const auto found = created_after_.find(subject); found != created_after_.end())
+            spared = found->second + 1;
+    }
+    for (const auto& [author, fence] : distinct_fences()) {
+        if (fence.number < spared || !stops(fence, act) || !binds(author, caller.author)) continue;
+        ++counts_.late_errors;
+        return {Errc::io, "earlier changes were lost; see `lumeofs sync --accept-loss`"};
+    }
+    return {};
+}
+
+Status Losses::check_names_since(const Counts& before) const {
+    if (counts_.of_names == before.of_names) return {};
+    return {Errc::io, "earlier directory changes were lost"};
+}
+
+Status Losses::check_data_since(const Counts& before) const {
+    if (counts_.of_data == before.of_data) return {};
+    return {Errc::io, "the write-back of an earlier file has failed"};
+}
+
+// --- errors
+
+Status Losses::take(const LossKey& key) {
+    const LossEntry* entry = lost_.find(key);
+    if (!entry) return {};
+    const Errc error = entry->error;
+    lost_.erase(key);
+    if (key.handle == 0) ++counts_.late_errors;
+    return lost_earlier(error);
+}
+
+Status Losses::tell_open(InodeId ino) { return take({LossKind::open_error, ino}); }
+
+// The kernel cuts a large write(2) in parts, and turns the error of a later one into a short write.
+// So a failure counts as reported only until the handle's next write succeeds.
+Status Losses::tell_write(const Handle& file) {
+    Status status =
+        file.inode->lost ? dead_handle() : take({LossKind::write_error, file.ino, file.id});
+    set_reported(file, !status.is_ok());
+    return status;
+}
+
+void Losses::set_reported(const Handle& file, bool is_reported) {
+    for (const auto& [key, fence] : copy_of(lost_.of(LossKind::fence, file.ino))) {
+        if (key.handle != file.id || fence.has(LossEntry::kReported) == is_reported) continue;
+        const auto flags = static_cast<uint8_t>(fence.flags ^ LossEntry::kReported);
+        lost_.put(key, {flags, fence.error, fence.number});
+    }
+}
+
+Status Losses::check_handle(const Handle& file) const {
+    if (file.inode->lost) return dead_handle();
+    const LossEntry* entry = lost_.find({LossKind::sync_error, file.ino, file.id});
+    return entry ? lost_earlier(entry->error) : Status();
+}
+
+Status Losses::tell_fsync(const Handle& file) {
+    Status status = check_handle(file);
+    if (status.is_ok()) return status;
+    lost_.erase({LossKind::sync_error, file.ino, file.id});
+    lost_.erase({LossKind::write_error, file.ino, file.id});
+    lost_.erase_if(lost_.of(LossKind::fence, file.ino),
+                   [&](const auto& key, const auto&) { return key.handle == file.id; });
+    return status;
+}
+
+Status Losses::tell_fsync(const Caller& caller, InodeId ino) {
+    const Status of_inode = take({LossKind::sync_error, ino});
+    const Status of_thread = take({LossKind::sync_error, {}, 0, caller.pid});
+    return of_thread.is_ok() ? of_inode : of_thread;
+}
+
+Status Losses::tell_barrier(const Caller& caller) {
+    const uint32_t uid = caller.author.uid;
+    const LossEntry* last = lost_.find({LossKind::barrier_error});
+    const LossKey told{.kind = LossKind::barrier_told, .author = {0, uid}};
+    if (last && !lost_.find(told)) {
+        lost_.put(told, {});
+        return lost_earlier(last->error);
+    }
+    // A lack of space must not stop `lumeofs rm -r`, which begins with a barrier.
+    for (const auto& [key, fence] : lost_.of(LossKind::fence)) {
+        const bool is_concerned = key.author.uid == uid || binds(key.author, caller.author);
+        if (is_concerned && stops(fence, Act::remove)) return lost_earlier(fence.error);
+    }
+    return {};
+}
+
+Status Losses::check_unmount() const {
+    const bool is_known = !lost_.of(LossKind::barrier_told).empty();
+    for (const auto& [key, entry] : lost_.all()) {
+        const bool is_unheard = key.kind == LossKind::open_error ||
+                                (key.kind == LossKind::sync_error && key.ino &&
+                                 entry.has(LossEntry::kOfNames | LossEntry::kOfWriter));
+        const bool is_fence = key.kind == LossKind::fence && stops(entry, Act::rename);
+        if (is_fence || (is_unheard && !is_known)) return lost_earlier(entry.error);
+    }
+    return {};
+}
+
+// --- marks
+
+// A database that goes on writing must still learn from its next fsync that earlier blocks are lost.
+void Losses::rewritten(InodeId ino, bool wholly) {
+    if (lost_.all().empty()) return;
+    if (wholly || !has_unaware_writer(ino)) forget_mark(ino);
+    if (!wholly) return;
+    lost_.erase({LossKind::open_error, ino});
+    forget_sync_error(ino);
+}
+
+void Losses::forget_sync_error(InodeId ino) {
+    const LossEntry* error = lost_.find({LossKind::sync_error, ino});
+    if (error && !error->has(LossEntry::kOfNames)) lost_.erase({LossKind::sync_error, ino});
+}
+
+bool Losses::has_unaware_writer(InodeId ino) const {
+    return std::ranges::any_of(lost_.of(LossKind::sync_error, ino), [](const auto& record) {
+        return record.second.has(LossEntry::kOfWriter);
+    });
+}
+
+bool Losses::was_open_at_loss(InodeId ino) const {
+    const LossEntry* mark = mark_of(ino);
+    return mark && !mark->has(LossEntry::kKeepsPending);
+}
+
+void Losses::bind_mark(InodeId ino, uint64_t foreign_version) {
+    if (const LossEntry* mark = mark_of(ino))
+        lost_.put({LossKind::mark, ino}, {mark->flags, mark->error, foreign_version});
+}
+
+// --- fences
+
+void Losses::created(InodeId ino, const Counts& began) {
+    if (created_after_.size() >= kCreationsNoted) created_after_.erase(created_after_.begin());
+    created_after_[ino] = serial_of(began);
+}
+
+std::vector<FenceStatus> Losses::fences() const {
+    std::map<Author, FenceStatus> by_author;
+    for (const auto& [key, fence] : lost_.of(LossKind::fence)) {
+        if (fence.has(LossEntry::kReported)) continue;
+        FenceStatus& status = by_author[key.author];
+        status.author = key.author;
+        status.binds_all = policy_ == OnLoss::mount;
+        status.stops_creation |= stops(fence, Act::create);
+        status.stops_removal |= stops(fence, Act::remove);
+        if (!status.inodes.empty() && status.inodes.back() == key.ino) continue;
+        if (++status.count <= kInodesPerFence) status.inodes.push_back(key.ino);
+    }
+    std::vector<FenceStatus> all;
+    for (auto& [author, status] : by_author) all.push_back(std::move(status));
+    return all;
+}
+
+void Losses::accept(uint32_t uid) {
+    lost_.erase_if(lost_.of(LossKind::fence), [uid](const auto& key, const auto&) {
+        return uid == 0 || key.author.uid == uid;
+    });
+    if (lost_.find({LossKind::barrier_error}))
+        lost_.put({.kind = LossKind::barrier_told, .author = {0, uid}}, {});
+}
+
+// With OnLoss::mount the fence is meant for others too, so it outlasts its author.
+void Losses::author_left(const Author& author, const Counts& seen) {
+    if (policy_ == OnLoss::mount) return;
+    lost_.erase_if(lost_.of(LossKind::fence), [&](const auto& key, const auto& fence) {
+        return key.author == author && fence.number <= serial_of(seen);
+    });
+}
+
+// Another program may get the number.
+void Losses::forget_threads(const std::function<bool(int32_t)>& has_ended) {
+    if (!has_ended) return;
+    lost_.erase_if(lost_.of(LossKind::sync_error, {}), [&](const auto& key, const auto&) {
+        return !is_unidentified(key.thread) && has_ended(key.thread);
+    });
+}
+
+// --- a successor
+
+void Losses::watch(const LossTable::Watcher& watcher) {
+    lost_.watch(watcher);
+    exposed_.watch(watcher);
+}
+
+void Losses::visit(const LossTable::Watcher& visitor) const {
+    for (const LossTable* table : {&lost_, &exposed_}) {
+        for (const auto& [key, entry] : table->all()) visitor(key, &entry);
+    }
+}
+
+void Losses::restore(const LossKey& key, LossEntry entry) {
+    if (key.kind == LossKind::fence && policy_ == OnLoss::go_on) return;
+    if (key.kind == LossKind::fence) entry.number = 0;
+    (is_exposure(key.kind) ? exposed_ : lost_).put(key, entry);
+}
+
+void Losses::restore_crash_loss(InodeId ino) {
+    if (exposed_.of(LossKind::data, ino).empty()) ++counts_.lost_in_crash;
+    fail_barriers(Errc::io);
+}
+
+}  // namespace lumeofs::client

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+// Losses: the ledger of acknowledged changes that a mount may lose, or has lost, and the rule for
+// what may follow (docs/GUARANTEES.md).
+//
+//   L1  Every acknowledged change is durable, an *exposure*, or recorded as a loss.
+//   L2  A file that has lost data other than appends is *marked*. It gets no new name until it is
+//       written anew or touched, but can always be removed.
+//   L3  A loss that no call has reported *fences* its author, who can remove, truncate, rename and
+//       link nothing. After a lost directory operation, the author can create nothing either.
+//   L4  A fence binds no other user, unless it is root's. It spares the removal of files that were
+//       created later, and a lack of space never stops a removal.
+//
+// A failed write-back, a conflict after an outage and a crash all turn exposures into losses here.
+// Each kind of call then receives the error once: a reader does not use up that of an fsync.
+// single-thread: the loop.
+#pragma once
+
+#include <map>
+#include <unordered_map>
+#include <vector>
+
+#include "client/inode/inode.h"
+#include "client/inode/loss_table.h"
+
+namespace lumeofs::client {
+
+class Losses {
+public:
+    using Handles = std::map<HandleId, HandlePtr>;
+
+    enum class Act : uint8_t {
+        create,
+        remove,  // or truncate
+        rename,  // or link
+    };
+
+    struct Counts {
+        uint64_t of_data = 0;
+        uint64_t of_names = 0;
+        uint64_t late_errors = 0;    // given to calls that came after a loss
+        uint64_t lost_in_crash = 0;  // inodes
+    };
+
+    Losses(const Handles& handles, OnLoss policy) : handles_(handles), policy_(policy) {}
+
+    // --- exposures, before the call is answered
+    void logged(const Caller& caller, InodeId ino, uint64_t position);
+    // Until the file is closed, a call through `file` can report the loss of its creation.
+    void logged_creation(const Caller& caller, const Handle& file, InodeId dir, uint64_t position);
+    void buffered(const Caller& caller, const Handle& file, bool appends);
+    void closed(const Handle& file);  // a close returns without waiting
+    void released(const Handle& file);
+
+    // --- their end
+    void names_committed(InodeId ino, uint64_t position);
+    void data_settled(InodeId ino, uint64_t change);
+    void data_renumbered(const Inode& inode);  // its changes were made anew
+    void removed(InodeId ino);                 // it has no name left
+
+    // --- losses
+    void lose_data(const Inode& inode, Errc error);
+    void lose_names(Errc error);  // the whole name log
+    void lose_all();              // the records are those of a client that has crashed
+
+    // --- the rule. `subject` is the file that is removed or gets a name, if that is known.
+    Status admit(const Caller& caller, Act act, InodeId subject = {}, uint32_t inode_flags = 0);
+    const LossEntry* mark_of(InodeId ino) const { return lost_.find({LossKind::mark, ino}); }
+    bool is_marked(InodeId ino) const { return mark_of(ino) != nullptr; }
+    bool has_marks() const { return !marks().empty(); }
+    bool has_fences() const { return !lost_.of(LossKind::fence).empty(); }
+    // For a call that has waited for earlier changes since `before`.
+    Status check_names_since(const Counts& before) const;
+    Status check_data_since(const Counts& before) const;
+
+    // --- the error that each call receives now
+    Status tell_open(InodeId ino);
+    Status tell_write(const Handle& file);
+    Status check_handle(const Handle& file) const;  // for a close, which may be an exit's
+    Status tell_fsync(const Handle& file);
+    Status tell_fsync(const Caller& caller, InodeId ino);
+    void forget_sync_error(InodeId ino);  // that of its data
+    Status tell_barrier(const Caller& caller);
+    Status check_unmount() const;
+
+    // --- the end of marks
+    // `wholly`: it was emptied or touched. Other changes do not count while a writer from before
+    // the loss is unaware of it.
+    void rewritten(InodeId ino, bool wholly);
+    bool has_unaware_writer(InodeId ino) const;
+    // Only read-write handles had it open, so InodeFlags::kDataPending need not keep it closed.
+    bool was_open_at_loss(InodeId ino) const;
+    LossTable::Range marks(InodeId from = {}) const { return lost_.from(LossKind::mark, from); }
+    void bind_mark(InodeId ino, uint64_t foreign_version);
+    void forget_mark(InodeId ino) { lost_.erase({LossKind::mark, ino}); }
+
+    // --- the end of fences
+    void created(InodeId ino, const Counts& began);
+    std::vector<FenceStatus> fences() const;  // one for each author
+    void accept(uint32_t uid);                // root accepts those of all users
+    void author_left(const Author& author, const Counts& seen);
+    void forget_threads(const std::function<bool(int32_t)>& has_ended);
+
+    // --- for a successor process
+    void watch(const LossTable::Watcher& watcher);
+    void visit(const LossTable::Watcher& visitor) const;
+    void restore(const LossKey& key, LossEntry entry);
+    void restore_crash_loss(InodeId ino);  // that has no exposure
+
+    const Counts& counts() const { return counts_; }
+
+private:
+    static uint64_t serial_of(const Counts& counts) { return counts.of_data + counts.of_names; }
+    using Fences = std::vector<std::pair<Author, LossEntry>>;
+
+    const Fences& distinct_fences();
+    bool binds(const Author& fenced, const Author& caller) const;
+    void lose(const LossKey& exposure, uint8_t flags, Errc error, uint64_t foreign_version);
+    void raise_fence(const LossKey& key, uint8_t flags, Errc error);
+    void set_reported(const Handle& file, bool is_reported);
+    void put_error(const LossKey& key, uint8_t flags, Errc error);
+    void fail_barriers(Errc error);
+    Status take(const LossKey& key);
+
+    const Handles& handles_;
+    const OnLoss policy_;
+    LossTable exposed_;
+    LossTable lost_;
+    std::unordered_map<InodeId, uint64_t> created_after_;  // this many losses
+    Fences distinct_;
+    uint64_t distinct_at_ = 0;  // changes of `lost_`
+    Counts counts_;
+};
+
+}  // namespace lumeofs::client

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/ops/loss_keeper.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "client/rpc/convert.h"
+#include "common/base/log.h"
+
+namespace lumeofs::client {
+namespace {
+
+constexpr size_t kMarksUnderWay = 16;
+constexpr size_t kMarksNamed = 10;
+constexpr Nanos kMarkAgain = 10 * kSecond;
+
+}  // namespace
+
+void LossKeeper::tick() {
+    Losses& losses = inodes_.losses();
+    losses.forget_threads(options_.is_dying);
+    std::erase_if(refusals_, [&](const auto& one) { return !losses.is_marked(one.first); });
+    send_marks();
+    const std::vector<FenceStatus> standing = losses.fences();
+    std::erase_if(groups_, [&](const auto& one) {
+        return !one.second.is_asked &&
+               std::ranges::count(standing, one.first, &FenceStatus::author) == 0;
+    });
+    for (const FenceStatus& fence : standing) look_for(fence);
+}
+
+// --- marks
+
+// A later commit of this mount would clear the mark in the cluster.
+bool LossKeeper::is_settled(InodeId ino) const {
+    const InodePtr inode = inodes_.find(ino);
+    return !(inode && inode->unsaved()) && !inodes_.losses().has_unaware_writer(ino);
+}
+
+bool LossKeeper::send_marks() {
+    std::vector<InodeId> due;
+    if (sending_.empty() && inodes_.losses().marks(next_).empty()) next_ = {};
+    const bool is_new_pass = !next_;
+    for (const auto& [key, mark] : inodes_.losses().marks(next_)) {
+        if (sending_.size() >= kMarksUnderWay) break;
+        next_ = InodeId{key.ino.value + 1};
+        const auto refusal = refusals_.find(key.ino);
+        if (refusal != refusals_.end() && loop_.now() < refusal->second.next_try) continue;
+        if (is_settled(key.ino) && sending_.insert(key.ino).second) due.push_back(key.ino);
+    }
+    if (sending_.empty() && !is_new_pass) return send_marks();
+    for (const InodeId ino : due) {
+        names_.getattr(
+            {}, ino, [=, this](const MetaAnswer& answer) { on_attributes(ino, answer); });
+    }
+    return !sending_.empty();
+}
+
+void LossKeeper::on_attributes(InodeId ino, const MetaAnswer& answer) {
+    Losses& losses = inodes_.losses();
+    const Result<Attr> attr = attr_of(answer);
+    const LossEntry* mark = losses.mark_of(ino);
+    const bool is_gone = attr ? attr->nlink == 0 && (attr->flags & InodeFlags::kLinkable) == 0
+                              : attr.code() == Errc::noent || attr.code() == Errc::stale;
+    const bool is_rewritten =
+        attr && mark && mark->number != 0 && attr->data_version >= mark->number;
+    if (is_gone || is_rewritten) losses.rewritten(ino, is_gone);
+    if (!losses.is_marked(ino) || !is_settled(ino)) return end_try(ino, false);
+    if (!attr) return end_try(ino, true);
+    losses.bind_mark(ino, attr->data_version + 1);
+    if (refusals_.contains(ino) && refusals_.at(ino).is_final) return end_try(ino, true, true);
+
+    SetAttrs attrs;
+    // Setting the time clears InodeFlags::kDataPending, so a database can open its journal again.
+    if ((attr->flags & InodeFlags::kDataPending) != 0 && losses.was_open_at_loss(ino))
+        attrs.mtime = attr->mtime;
+    wire::SetAttrT op = to_wire(ino, attrs);
+    op.lost_at_version = attr->version;
+    const Losses::Counts before = losses.counts();
+    names_.change({.uid = attr->uid, .gid = attr->gid}, op, [=, this](const MetaAnswer& set) {
+        if (!set.status.is_ok()) return end_try(ino, set.status.code() != Errc::conflict);
+        inodes_.learn(set.reply);
+        const bool is_taken =
+            set.reply.attr && (set.reply.attr->flags & InodeFlags::kLostData) != 0;
+        // The file may have been rewritten meanwhile, and have lost that too.
+        if (is_taken && inodes_.losses().check_data_since(before).is_ok())
+            inodes_.losses().forget_mark(ino);
+        end_try(ino, !is_taken, !is_taken);
+    });
+}
+
+void LossKeeper::end_try(InodeId ino, bool is_refused, bool is_final) {
+    sending_.erase(ino);
+    if (is_refused) refusals_[ino] = {loop_.now() + kMarkAgain, is_final};
+    loop_.post(lifetime_.guard([this] { send_marks(); }));
+}
+
+std::vector<InodeId> LossKeeper::marked() const {
+    std::vector<InodeId> inodes;
+    for (const auto& [key, mark] : inodes_.losses().marks()) {
+        if (inodes.size() == kMarksNamed) break;
+        inodes.push_back(key.ino);
+    }
+    return inodes;
+}
+
+// --- fences
+
+void LossKeeper::look_for(const FenceStatus& fence) {
+    if (!options_.find_author || std::exchange(groups_[fence.author].is_asked, true)) return;
+    const auto found = [this, fence, seen = inodes_.losses().counts()](
+                           const std::optional<std::string>& name) {
+        Group& group = groups_[fence.author];
+        group.is_asked = false;
+        if (name) group.name = *name;
+        if (!name) inodes_.losses().author_left(fence.author, seen);
+        if ((!name && !fence.binds_all) || std::exchange(group.is_logged, true)) return;
+        FenceStatus named = fence;
+        named.group = group.name;
+        LFS_LOG(
+            error, "{}; to go on, run `lumeofs sync --accept-loss` on this mount", named.text());
+    };
+    options_.find_author(fence.author, lifetime_.guard(found));
+}
+
+std::vector<FenceStatus> LossKeeper::fences() const {
+    std::vector<FenceStatus> all = inodes_.losses().fences();
+    for (FenceStatus& fence : all) {
+        const auto group = groups_.find(fence.author);
+        if (group != groups_.end()) fence.group = group->second.name;
+    }
+    return all;
+}
+
+}  // namespace lumeofs::client

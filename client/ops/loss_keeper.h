@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+// LossKeeper: the background work after a loss (inode/losses.h). It moves marks into the cluster,
+// where they bind all hosts, and ends the fences of authors who have left.
+//
+// A mark is set only on the version of the inode that was just read, so it never follows a rewrite.
+// A cluster that does not take a mark leaves it to this mount. single-thread: the loop.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "client/inode/inodes.h"
+#include "client/names/known_names.h"
+#include "common/base/lifetime.h"
+
+namespace lumeofs::client {
+
+class LossKeeper {
+public:
+    LossKeeper(Loop& loop, KnownNames& names, Inodes& inodes, const ClientOptions& options)
+        : loop_(loop), names_(names), inodes_(inodes), options_(options) {}
+
+    void tick();
+    // False: no mark is on its way to the cluster.
+    bool send_marks();
+
+    std::vector<FenceStatus> fences() const;  // with the names of their groups
+    std::vector<InodeId> marked() const;      // the first that only this mount knows
+
+private:
+    struct Refusal {
+        Nanos next_try = 0;
+        bool is_final = false;  // the file is only watched for a rewrite
+    };
+    struct Group {
+        std::string name;
+        bool is_asked = false;
+        bool is_logged = false;
+    };
+
+    bool is_settled(InodeId ino) const;
+    void on_attributes(InodeId ino, const MetaAnswer& answer);
+    void end_try(InodeId ino, bool is_refused, bool is_final = false);
+    void look_for(const FenceStatus& fence);
+
+    Loop& loop_;
+    KnownNames& names_;
+    Inodes& inodes_;
+    const ClientOptions& options_;
+    std::set<InodeId> sending_;
+    InodeId next_;  // of the present pass over the marks
+    std::map<InodeId, Refusal> refusals_;
+    std::map<Author, Group> groups_;
+    Lifetime lifetime_;
+};
+
+}  // namespace lumeofs::client
