@@ -65,7 +65,10 @@ enum class Feature : uint32_t {
     user_restore = 3,           // users restore their own files from the trash
     writer_notes = 3,           // verdicts on dormant sessions and lost changes are recorded
 
+    confirmed_stops = 4,     // a stop has a number, and the clients' confirmations are recorded
+    dormant_holders = 4,     // an unlinked file leaves its quotas while its holders are dormant
     export_directories = 4,  // an export rule follows its directory and volume through renames
+    loss_marks = 4,          // a file that has lost acknowledged data gets no new name
 };
 
 constexpr uint32_t first_format_with(Feature feature) { return static_cast<uint32_t>(feature); }

@@ -209,7 +209,7 @@ bool tail_uncut(Tables& t, InodeId ino) {
 }
 
 void count_data_change(Tables& t, InodeRow& row) {
-    row.flags &= ~InodeFlags::kRecoveryCopy;
+    row.flags &= ~(InodeFlags::kRecoveryCopy | InodeFlags::kLostData);
     if (row.is_regular() && t.format().has(Feature::data_versions) &&
         !planted_bug("ns.changes_uncounted"))
         ++row.data_version;

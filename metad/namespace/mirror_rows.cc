@@ -125,6 +125,7 @@ bool attach_inode(OpContext& ctx, const wire::MirrorInodeT& sent) {
     row.flags = (row.flags & kSiteFlags) | (attr.flags & kMirroredFlags);
     if (ctx.t.format().has(Feature::data_pending))
         row.flags |= attr.flags & (InodeFlags::kDataPending | InodeFlags::kRecoveryCopy);
+    if (ctx.t.format().has(Feature::loss_marks)) row.flags |= attr.flags & InodeFlags::kLostData;
     save_mirrored(ctx, row);
     return true;
 }

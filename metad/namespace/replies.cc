@@ -57,6 +57,10 @@ wire::MetaReplyT reply_error(Errc code, const InodeRow& row) {
     return reply;
 }
 
+wire::MetaReplyT reply_lost_data() {
+    return reply_error(Status(Errc::io, "the file has lost data; write it anew, or `touch` it"));
+}
+
 wire::MetaReplyT reply_attr(const InodeRow& row) {
     wire::MetaReplyT reply;
     reply.attr = std::make_unique<wire::AttrT>(to_attr(row));

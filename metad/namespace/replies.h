@@ -20,6 +20,7 @@ uint64_t allocated_bytes(const InodeRow& row);
 wire::MetaReplyT reply_error(Errc code);
 wire::MetaReplyT reply_error(const Status& status);
 wire::MetaReplyT reply_error(Errc code, const InodeRow& row);
+wire::MetaReplyT reply_lost_data();  // a file with InodeFlags::kLostData gets no new name
 wire::MetaReplyT reply_attr(const InodeRow& row);
 wire::MetaReplyT reply_changes(uint64_t changes);
 

@@ -14,7 +14,7 @@
 #include "metad/service/leader/policy_check.h"
 #include "metad/service/leader/preload.h"
 #include "metad/service/mirror_service.h"
-#include "metad/service/namespace_mutation.h"
+#include "metad/service/mutation_checks.h"
 #include "metad/service/sessions/conflicts.h"
 #include "metad/service/sessions/export_guard.h"
 #include "metad/service/sessions/recovery_directories.h"
@@ -30,18 +30,6 @@ void sort_unique(std::vector<InodeId>& inodes) {
 bool has_grants(const wire::MetaReplyT* reply) {
     const auto in_outcome = [](const auto& outcome) { return has_grants(outcome.get()); };
     return reply && (!reply->grants.empty() || std::ranges::any_of(reply->outcomes, in_outcome));
-}
-
-// A mount that has lapsed may be dead, and its host at work again. If it lives, it asks anew.
-Status check_asker(Leader& leader, SessionId id, const wire::MutationOpUnion& op) {
-    const LiveSession* session = leader.sessions.active(id);
-    if (!session) return Status(Errc::no_session, "the session was ended");
-    if (session->lapse == Lapse::committed) return Status(Errc::unavailable, "attach first");
-    if (leader.passes.has_ended(session->credential)) return Status(Errc::acces);
-    // A file must not be emptied for a rewrite that cannot follow.
-    if (op.AsSetAttr() && wire::footprint_of(op).may_cut)
-        LFS_TRY(leader.check_not_stopped(id, InodeId{op.AsSetAttr()->ino}));
-    return ExportGuard(leader, id).check(op);
 }
 
 }  // namespace
@@ -323,6 +311,10 @@ MutationPhase NamespaceService::validate(const RunningPtr& run) {
         run->unsettled = ino;
         return run->restart(RestartAfter::data_settled);
     }
+    if (auto reply = answer_early_mark(leader_, run->mutation)) {
+        run->reply = std::move(*reply);
+        return Phase::answer;
+    }
     if (sessions_.gates().stops(run->mutation, run->gate)) return run->restart(RestartAfter::gate);
     const Status safe = run->replays ? check_replay(leader_, run->session, *run->mutation.batch)
                                      : check_replacement(leader_, run->session, run->mutation.op);
@@ -411,6 +403,8 @@ MutationPhase NamespaceService::complete_single(const RunningPtr& run) {
     add_volatile_parts(run);
     run->is_applied = code == Errc::ok;
     if (run->is_applied && run->mutation.op.AsStartTreeJob()) on_tree_job();
+    if (const auto* set = run->mutation.op.AsSetAttr(); set && set->lost_at_version != 0)
+        on_marked(InodeId{set->ino});
     run->may_cut = print.may_cut;
     return Phase::notify;
 }

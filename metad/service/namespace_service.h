@@ -45,7 +45,8 @@ public:
     // `check` may refuse it just before the proposal, when its leases are recalled.
     void carry_out(wire::MutationOpUnion op, OwnDone done, std::function<Status()> check = {});
 
-    Task on_tree_job = [] {};  // a client has started one
+    Task on_tree_job = [] {};                                 // a client has started one
+    std::function<void(InodeId)> on_marked = [](InodeId) {};  // with InodeFlags::kLostData
 
 private:
     struct Asked;  // one query

@@ -78,7 +78,7 @@ private:
                first.range.length == data_->attr.size && stored_.claims == 0 &&
                stored_.finished.size() == chosen_.size() &&
                (data_->attr.mode & 0777 & ~widest_mode) == 0 &&
-               (data_->attr.flags & InodeFlags::kMayLackData) == 0;
+               (data_->attr.flags & (InodeFlags::kMayLackData | InodeFlags::kLostData)) == 0;
     }
 
     Status join(const OpenFile& target) const {

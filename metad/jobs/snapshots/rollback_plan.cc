@@ -70,6 +70,7 @@ bool RollbackPlan::can_stand_for(InodeId dir, InodeId past) const {
 bool RollbackPlan::matches(const wire::AttrT& then, const wire::AttrT& now) const {
     if (then.ino == now.ino && then.version == now.version) return true;
     const auto fields = [](const wire::AttrT& attr) {
+        constexpr uint32_t kMarks = InodeFlags::kMayLackData | InodeFlags::kLostData;
         return std::tuple(attr.mode,
                           attr.uid,
                           attr.gid,
@@ -77,7 +78,7 @@ bool RollbackPlan::matches(const wire::AttrT& then, const wire::AttrT& now) cons
                           attr.mtime,
                           attr.is_inline,
                           S_ISDIR(attr.mode) ? 0 : attr.size,
-                          attr.flags & (InodeFlags::kOfChattr | InodeFlags::kMayLackData));
+                          attr.flags & (InodeFlags::kOfChattr | kMarks));
     };
     if (fields(then) != fields(now)) return false;
     const std::optional<Bytes> contents = target.contents(then);

@@ -86,7 +86,7 @@ private:
     Errc load_source(InodeId ino, InodeRow* row) {
         if (Errc e = load_regular(t_, ino, row); e != Errc::ok) return e;
         if (!owns(ctx_.caller, *row) || row->has(InodeFlags::kProtected)) return Errc::perm;
-        if (row->has(InodeFlags::kMayLackData)) return Errc::io;
+        if (row->has(InodeFlags::kMayLackData | InodeFlags::kLostData)) return Errc::io;
         if (op_.label.empty()) return Errc::ok;
         const XattrTable::Size used = t_.xattrs.size(ino);
         const uint64_t needed = used.bytes + used.listed + op_.label.size() + kMaxXattrNameBytes;

@@ -30,6 +30,8 @@ static Reply link(OpContext& ctx, const wire::LinkT& op) {
     if (parent.nlink == 0 || (row->nlink == 0 && !first_name)) return reply_error(Errc::noent);
     if (row->is_dir() || row->has(InodeFlags::kProtected)) return reply_error(Errc::perm);
     if (ctx.caller.ids && !may_pin(ctx.caller, *row)) return reply_error(Errc::perm);
+    // A rollback, which has no session, only gives back a name that the file had.
+    if (row->has(InodeFlags::kLostData) && ctx.session) return reply_lost_data();
     if (row->nlink >= kMaxLinks) return reply_error(Errc::mlink);
     if (Errc e = may_add(ctx.caller, parent); e != Errc::ok) return reply_error(e);
     const Errc fits =

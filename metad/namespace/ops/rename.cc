@@ -198,6 +198,8 @@ static Reply rename(OpContext& ctx, const wire::RenameT& op) {
     if (Errc e = check_permission(ctx, m); e != Errc::ok) return reply_error(e);
     // POSIX: two names of one inode, nothing happens.
     if (m.to && m.to->ino == m.from.ino) return reply_attr(m.inode);
+    if (m.inode.has(InodeFlags::kLostData) || (m.exchange && m.target->has(InodeFlags::kLostData)))
+        return reply_lost_data();
     if (Errc e = check_tree(ctx, m); e != Errc::ok) return reply_error(e);
     if (Errc e = check_depths(ctx, m); e != Errc::ok) return reply_error(e);
     if (Errc e = check_quotas(ctx, op, m); e != Errc::ok) return reply_error(e);

@@ -13,7 +13,8 @@
 namespace lumeofs::metad {
 namespace {
 
-constexpr uint32_t kRevertedFlags = InodeFlags::kOfChattr | InodeFlags::kMayLackData;
+constexpr uint32_t kRevertedFlags =
+    InodeFlags::kOfChattr | InodeFlags::kMayLackData | InodeFlags::kLostData;
 // A hole before a piece, the piece itself, and the end of the command.
 constexpr uint64_t kRowsPerRevertedPiece = 2 * kRowsPerFreeMax + 2 * kRowsPerChunkDropMax + 40;
 constexpr uint64_t kDataReverted = kFileSizeLimit;  // the offset once only attributes are left
@@ -179,8 +180,8 @@ Reply revert_inode(OpContext& ctx, const wire::CloneT& op) {
         offset = revert.revert_data(offset);
     }
     const bool is_complete = !has_tail && offset >= kDataReverted && revert.revert_xattrs();
-    if (is_complete) revert.revert_attributes();
     count_data_change(ctx.t, *to);
+    if (is_complete) revert.revert_attributes();
     touch(*to, ctx.now_ns);
     ctx.t.inodes.update(*to);
     Reply reply = reply_attr(*to);

@@ -57,8 +57,23 @@ Errc check_protection(const wire::CallerT& caller, const wire::SetAttrT& op, con
     return more && row.has(InodeFlags::kProtected) ? Errc::perm : Errc::ok;
 }
 
-Errc check_times(const wire::CallerT& caller, const wire::SetAttrT& op, const InodeRow& row) {
-    const bool given = has(op, Bits::atime) || has(op, Bits::mtime);
+bool sets_mark(const OpContext& ctx, const wire::SetAttrT& op) {
+    return op.lost_at_version != 0 && ctx.t.format().has(Feature::loss_marks);
+}
+
+Errc check_mark(const wire::CallerT& caller, const wire::SetAttrT& op, const InodeRow& row) {
+    if (!row.is_regular()) return Errc::inval;
+    if (row.has(InodeFlags::kImmutable)) return Errc::perm;
+    if (!owns(caller, row) && !may(caller, row, kMayWrite)) return Errc::acces;
+    return row.version == op.lost_at_version ? Errc::ok : Errc::conflict;
+}
+
+// With a mark, any writer may restate the mtime, and so clear InodeFlags::kMayLackData.
+Errc check_times(const OpContext& ctx, const wire::SetAttrT& op, const InodeRow& row) {
+    const wire::CallerT& caller = ctx.caller;
+    const bool restates = FileTime(op.mtime) == row.mtime && may(caller, row, kMayWrite);
+    const bool given =
+        has(op, Bits::atime) || (has(op, Bits::mtime) && !(restates && sets_mark(ctx, op)));
     const bool now = has(op, Bits::atime_now) || has(op, Bits::mtime_now);
     if ((!given && !now) || owns(caller, row)) return Errc::ok;
     if (given) return Errc::perm;
@@ -178,7 +193,7 @@ Errc check_gathered(const wire::SetAttrT* attrs) {
 void set_gathered(OpContext& ctx, const wire::SetAttrT* attrs, InodeRow& row) {
     if (attrs == nullptr) return;
     if (!ctx.caller.ids || (check_owner_changes(ctx.caller, *attrs, row) == Errc::ok &&
-                            check_times(ctx.caller, *attrs, row) == Errc::ok)) {
+                            check_times(ctx, *attrs, row) == Errc::ok)) {
         set_plain(ctx, *attrs, row);
     } else {
         row.mode = without_set_id(row.mode, false);  // as a write by one who is not the owner does
@@ -189,9 +204,11 @@ static Reply setattr(OpContext& ctx, const wire::SetAttrT& op) {
     std::optional<InodeRow> found = ctx.t.inodes.load(InodeId{op.ino});
     if (!found) return reply_error(Errc::noent);
     InodeRow row = *found;
+    if (Errc e = sets_mark(ctx, op) ? check_mark(ctx.caller, op, row) : Errc::ok; e != Errc::ok)
+        return reply_error(e);
     if (Errc e = check_protection(ctx.caller, op, row); e != Errc::ok) return reply_error(e);
     if (Errc e = check_owner_changes(ctx.caller, op, row); e != Errc::ok) return reply_error(e);
-    if (Errc e = check_times(ctx.caller, op, row); e != Errc::ok) return reply_error(e);
+    if (Errc e = check_times(ctx, op, row); e != Errc::ok) return reply_error(e);
     if (Errc e = check_size(ctx, op, row); e != Errc::ok) return reply_error(e);
     if (Errc e = check_chown_quotas(ctx, op, row); e != Errc::ok) return reply_error(e);
 
@@ -201,6 +218,8 @@ static Reply setattr(OpContext& ctx, const wire::SetAttrT& op) {
     if (has(op, Bits::mtime_now)) row.mtime = FileTime::of(ctx.now_ns);
     if (has(op, Bits::size) || has(op, Bits::mtime) || has(op, Bits::mtime_now))
         row.flags &= ~InodeFlags::kMayLackData;
+    if (has(op, Bits::mtime_now)) row.flags &= ~InodeFlags::kLostData;
+    if (sets_mark(ctx, op)) row.flags |= InodeFlags::kLostData;
     if (op.data_pending && has(op, Bits::size) && ctx.t.format().has(Feature::content_replacement))
         row.flags |= InodeFlags::kDataPending;
     if (has(op, Bits::flags)) row.flags = (row.flags & ~InodeFlags::kOfChattr) | op.flags;
