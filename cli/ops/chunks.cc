@@ -8,8 +8,16 @@
 namespace lumeofs::cli {
 namespace {
 
-constexpr const char* kIncompleteNote =
-    "incomplete: its writer did not store all data, so it cannot be opened. Replace or delete it\n";
+// "" for a file that has all its data.
+std::string incomplete_note(const Json& file) {
+    if (file["incomplete"].flag()) {
+        return "incomplete: its writer did not store all data, so it cannot be opened. Replace or "
+               "delete it\n";
+    }
+    if (!file["lost_data"].flag()) return "";
+    return "incomplete: it has lost data, so it cannot be renamed or linked. Rewrite, `touch` or "
+           "delete it\n";
+}
 
 // In the notation of a storage policy.
 std::string layout_text(const Json& chunk) {
@@ -57,7 +65,7 @@ std::string verified_text(const Json& file) {
     const size_t found = file["findings"].items().size();
     const uint64_t copies = file["copies"].number(), shards = file["shards"].number();
     const std::string copies_text = copies == 1 ? "1 copy, " : format("{} copies, ", copies);
-    const std::string note = file["incomplete"].flag() ? kIncompleteNote : "";
+    const std::string note = incomplete_note(file);
     const std::string text = format("{}: {}, {}{}",
                                     printable(file["file_name"].text()),
                                     count_text(file["chunks"].number(), "chunk"),
@@ -101,7 +109,7 @@ int show_file(Call& call) {
                                   file["nlink"].text(),
                                   file["inline"].flag() ? ", inline" : "",
                                   file["open"].flag() ? ", open" : "");
-        if (file["incomplete"].flag()) head += kIncompleteNote;
+        head += incomplete_note(file);
         const auto chunks = with_nodes(file["chunks"].items(), "node_id");
         if (chunks.empty()) return head;
         return head + table_text(chunks,
@@ -139,13 +147,14 @@ int verify(Call& call) {
                 findings.push_back(copy.set("chunk", chunk["chunk_id"]));
         }
     }
-    const bool is_incomplete = file.json["incomplete"].flag();
+    const bool is_incomplete = !incomplete_note(file.json).empty();
     call.tell({200,
                {{"file_name", file.json["file_name"]},
                 {"chunks", chunks.size()},
                 {"copies", copies},
                 {"shards", shards},
-                {"incomplete", is_incomplete},
+                {"incomplete", file.json["incomplete"].flag()},
+                {"lost_data", file.json["lost_data"].flag()},
                 {"findings", findings}}},
               verified_text);
     const auto mended = [](const Json& copy) { return copy["state"].text() == "repaired"; };

@@ -121,7 +121,10 @@ ApiAnswer ask_status(Call& call) {
     ApiAnswer answer = call.ask("GET /cluster/status");
     if (answer.error_code() == "no_leader") {
         const std::vector<ApiAnswer> metads = call.ask_metads();
-        if (std::ranges::any_of(metads, &ApiAnswer::is_ok)) answer = {200, judge_group(metads)};
+        const auto runs = [](const ApiAnswer& one) {
+            return one.is_ok() || !one.json["waits_for"].is_null();
+        };
+        if (std::ranges::any_of(metads, runs)) answer = {200, judge_group(metads)};
     }
     if (answer.is_ok())
         answer.json.set("problems", with_dev_advice(call, answer.json["problems"].items()));
@@ -156,6 +159,14 @@ std::string file_lines(const Json& files, size_t limit) {
     return text;
 }
 
+// The subjects may also name a session. Those of a volume begin with "@VOLUME".
+std::vector<Json> paths_among(const Json& subjects) {
+    std::vector<Json> paths = subjects.items();
+    std::erase_if(paths,
+                  [](const Json& one) { return one.text().find('/') >= one.text().find(' '); });
+    return paths;
+}
+
 }  // namespace
 
 std::string problems_text(const Json& problems) {
@@ -177,6 +188,7 @@ std::string problems_text(const Json& problems) {
             text += wrapped("since", age_text(one["age_seconds"]) + " ago" + date);
         text += wrapped("impact", one["impact"].text());
         if (code.starts_with("CHUNKS_")) text += file_lines(one["subjects"], SIZE_MAX);
+        if (code == "CHANGES_LOST") text += file_lines(paths_among(one["subjects"]), SIZE_MAX);
         if (code == "FILES_INCOMPLETE") text += file_lines(one["subjects"], kIncompleteShown);
         if (!one["task"].is_null()) text += wrapped("now", task_text(one["task"]));
         for (const Json& step : one["next"].items()) {

@@ -229,18 +229,22 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"FILES_INCOMPLETE",
      Severity::warning,
      Concern::advice,
-     "A client created these files, but crashed, stopped responding or failed to write before "
+     "A client wrote to these files, but crashed, stopped responding or failed to write before "
      "their data was stored.",
-     "Opening these files fails with EIO.",
-     "A dormant writer completes them when it returns. Otherwise overwrite or delete them. "
-     "`lumeofs status --json` lists up to 100 at a time."},
+     "Renaming or linking a file that has lost data fails with EIO, and so may opening a new one.",
+     "A dormant writer completes its files when it returns. Otherwise rewrite or delete them, or "
+     "`touch` those that are usable as they are. `lumeofs status --json` lists up to 100 at a "
+     "time."},
     {"CHANGES_LOST",
      Severity::warning,
      Concern::advice,
-     "A client crashed with unsynced changes within the last hour, and was restarted.",
-     "Files and directories that were changed just before the crash may lack those changes.",
-     "Check the output of the programs that ran on that mount, and the client's log. The notice "
-     "ends after an hour, or at the unmount."},
+     "A mount has lost unsynced changes: its client crashed, a write-back failed, or another "
+     "client changed the same files during an outage.",
+     "Files and directories may lack those changes. If no call could report the loss, its author "
+     "is fenced: renames, links and removals fail with EIO.",
+     "Check the output of the programs that ran on that mount. Then end the author's service, "
+     "container or login session, or run `lumeofs sync --accept-loss MOUNTPOINT` on that host as "
+     "the author or root. Without a fence, the notice ends an hour after the crash."},
     {"FILES_RECOVERED",
      Severity::warning,
      Concern::advice,
@@ -263,6 +267,15 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "Creating or growing files under this quota fails with EDQUOT.",
      "`lumeofs quota list PATH` shows the quotas that apply to a file. Delete files, or raise the "
      "limit with `lumeofs quota set`."},
+    {"DELETED_DATA_HELD",
+     Severity::info,
+     Concern::advice,
+     "A client has deleted files open, and either it is dormant, or a quota of those files or a "
+     "chunk server is full.",
+     "The files use space until they are closed or the session ends. They count towards quotas "
+     "unless all their holders are dormant.",
+     "Stop the programs that have them open. If the client is gone for good, as a replaced "
+     "container is, run `lumeofs client evict SESSION`."},
     {"SPACE_LOW",
      Severity::warning,
      Concern::advice,
@@ -341,10 +354,10 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"CONFIG_IGNORED",
      Severity::warning,
      Concern::advice,
-     "A configuration file has a value that cannot take effect. The numbers of replicas in the "
-     "files apply only to a new cluster.",
+     "A configuration file has a value that cannot take effect, such as a history_file that is not "
+     "writable. The numbers of replicas in the files apply only to a new cluster.",
      "The cluster does not behave as the file says.",
-     "Apply the value with `lumeofs config set`, or remove it from the file and restart."},
+     "Apply the value with `lumeofs config set`, or correct or remove it in the file and restart."},
     {"CONFIG_OVERRIDDEN",
      Severity::info,
      Concern::advice,
@@ -437,9 +450,10 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"EXPORT_MISSING",
      Severity::warning,
      Concern::advice,
-     "The directory or volume of an export rule does not exist.",
+     "The directory or volume of an export rule does not exist, or a key's directory has left it.",
      "Its clients cannot mount. Running mounts wait, or get errors if the directory was removed.",
-     "Restore or create the directory, or change the rule. `lumeofs export list` shows the rules."},
+     "Restore, create or move back the directory, or change the rule. `lumeofs export list` shows "
+     "the rules."},
     {"EXPORT_MOVED",
      Severity::info,
      Concern::advice,

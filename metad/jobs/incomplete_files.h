@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// IncompleteFiles: finds the files with InodeFlags::kDataPending that no responsive client writes.
+// IncompleteFiles: finds the files with InodeFlags::kDataPending that no responsive client writes,
+// and the marked files: those that have InodeFlags::kLostData, or of which a mount reports a loss.
 //
 // No index leads to them, so it scans the inodes in pages, the newest first. A fast pass follows an
 // election or a fence. A client whose write-back fails returns its lease without either, so slow
 // passes repeat while the metadata or the leases change. An idle volume is not scanned.
 // A pass takes at most 1% of the loop's time. Most incomplete files are new, so after a fence the
 // newest inodes are also scanned at once, without that limit.
+// A mark that this leader has set is known without a scan.
 // Files that only a snapshot or the trash has are ignored.
 // single-thread: the metad loop.
 #pragma once
@@ -22,12 +24,12 @@ namespace lumeofs::metad {
 
 class IncompleteFiles final : public Job {
 public:
-    explicit IncompleteFiles(const JobContext& context)
-        : leader_(context.parts.leader), sessions_(context.parts.sessions) {}
+    explicit IncompleteFiles(const JobContext& context);
 
     void tick() override;
     WriterFacts::Files facts() const;
     bool is_incomplete(InodeId ino) const;
+    bool is_marked(InodeId ino) const;
 
 private:
     enum class Pass : uint8_t { none, slow, fast };
@@ -40,6 +42,9 @@ private:
     };
     void begin(Scan& scan);
     void scan_page(Scan& scan, InodeId below);
+    bool is_listed(InodeId ino) const { return is_incomplete(ino) || is_marked(ino); }
+    void note(InodeId ino);
+    void read_reports();
     void drop_resolved();
     bool has_writer(InodeId ino) const;
 
@@ -55,6 +60,9 @@ private:
     std::vector<SessionId> fenced_;  // they may still hold leases
     std::set<InodeId> found_;
     InodeId checked_up_to_;
+    std::set<InodeId> reported_;  // by mounts, which keep these marks themselves
+    bool has_all_reports_ = true;
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs::metad

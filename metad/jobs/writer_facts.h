@@ -20,6 +20,17 @@ struct WriterFacts {
         uint64_t count = 0;  // unwritten bytes, or lost files and directories
         std::string waits_for = {};
     };
+    // The losses for which a mount fences one user in one control group.
+    struct Fence {
+        Client client;                 // `count`: the files and directories that lost changes
+        std::string mount_point = {};  // as a shell word
+        uint32_t uid = 0;
+        std::string group = {};               // "": not known
+        std::vector<std::string> paths = {};  // of the first that have one
+        bool stops_removal = false;           // beside renames and links
+        bool stops_creation = false;
+        bool binds_all = false;
+    };
     struct Files {
         uint64_t count = 0;
         bool whole = true;  // else: at least so many
@@ -30,6 +41,7 @@ struct WriterFacts {
     std::vector<Client> dormant_writers;
     std::vector<Client> dormant_unknown;  // without evidence for or against unwritten changes
     std::vector<Client> crashed;
+    std::vector<Fence> fences;
     uint64_t unwritten_bytes = 0;  // of all connected clients
     Files incomplete;
 };

@@ -4,6 +4,8 @@
 #include <algorithm>
 
 #include "common/base/text.h"
+#include "metad/jobs/base/paths.h"
+#include "metad/namespace/records/write_fence.h"
 #include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
@@ -15,6 +17,8 @@ constexpr size_t kSessionsReadPerBeat = 500;
 constexpr size_t kInspectionsPerBeat = 4;  // each walks all write leases
 constexpr size_t kNotesPerBeat = 16;
 constexpr size_t kMountTextMax = 256;
+constexpr uint32_t kRowsForFencedNames = 400;
+constexpr size_t kFencesWithPaths = 10;
 
 }  // namespace
 
@@ -39,9 +43,12 @@ void WriterWatch::follow_sessions() {
         const auto row = leader_.state.session(id);
         if (!row) return;
         const MountPoint point{row->host, row->mount, row->credential};
-        watched_[id] = {excerpt(row->host) + ":" + excerpt(row->mount, kMountTextMax)};
+        const bool is_path = row->mount.starts_with('/');
+        watched_[id] = {
+            excerpt(row->host) + ":" + excerpt(row->mount, kMountTextMax),
+            is_path && row->mount.size() <= kMountTextMax ? shell_word(row->mount) : "MOUNTPOINT"};
         // Other clients give the name of their program, of which many can run at once.
-        if (!row->mount.starts_with('/')) return;
+        if (!is_path) return;
         const auto [newest, is_first] = newest_.try_emplace(point, id);
         if (is_first) return;
         watched_.at(std::min(newest->second, id)).remounted_at = leader_.loop.now();
@@ -72,6 +79,7 @@ void WriterWatch::inspect_leases() {
 std::optional<WriterWatch::Verdict> WriterWatch::verdict(const LiveSession& session) const {
     if (!sessions_.dormant().is_asleep(session.id)) return std::nullopt;
     if (sessions_.orphans().processes().has_exited(session.id)) return Verdict::idle;
+    if (record::StopConfirmation::exists(leader_.records(), session.id)) return Verdict::idle;
     const Watched& watched = watched_.at(session.id);
     if (watched.remounted_at && *watched.remounted_at >= session.last_renewed) return Verdict::idle;
     for (const Verdict one : {Verdict::idle, Verdict::writing}) {
@@ -122,6 +130,7 @@ void WriterWatch::update_notes() {
 std::vector<const LiveSession*> WriterWatch::dormant_at_risk() const {
     const auto is_idle = [this](const LiveSession& session) {
         if (sessions_.orphans().processes().has_exited(session.id)) return true;
+        if (record::StopConfirmation::exists(leader_.records(), session.id)) return true;
         const auto watched = watched_.find(session.id);
         if (watched == watched_.end() || session.outage.was_writing) return false;
         // A newer session proves nothing: two hosts may have the same name and mount point.
@@ -136,8 +145,36 @@ std::vector<const LiveSession*> WriterWatch::dormant_at_risk() const {
     return found;
 }
 
+std::vector<WriterFacts::Fence> WriterWatch::fences() const {
+    std::vector<WriterFacts::Fence> all;
+    Paths paths(leader_.state, kRowsForFencedNames);
+    for (const auto& [id, watched] : watched_) {
+        const LiveSession* session = find(id);
+        if (!session) continue;
+        // After a crash, the next client of that mount reports the fences that still stand.
+        if (watched.remounted_at && *watched.remounted_at >= session->last_renewed) continue;
+        const Nanos age = leader_.loop.now() - session->traffic.fenced_at;
+        for (const wire::LossFenceT& sent : session->traffic.fences) {
+            WriterFacts::Fence fence{.client = {id, watched.name, age, sent.count},
+                                     .mount_point = watched.mount_point,
+                                     .uid = sent.uid,
+                                     .group = sent.group,
+                                     .stops_removal = sent.stops_removal,
+                                     .stops_creation = sent.stops_creation,
+                                     .binds_all = sent.binds_all};
+            for (const uint64_t ino : sent.inodes) {
+                std::string path = all.size() < kFencesWithPaths ? paths.of(InodeId{ino}) : "";
+                if (!path.empty()) fence.paths.push_back(std::move(path));
+            }
+            all.push_back(std::move(fence));
+        }
+    }
+    return all;
+}
+
 WriterFacts WriterWatch::facts() const {
     WriterFacts facts;
+    facts.fences = fences();
     const auto age_of = [this](const auto& saved) {
         return std::max<Nanos>(0, leader_.loop.wall_now() - saved.since);
     };

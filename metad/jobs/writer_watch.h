@@ -3,7 +3,7 @@
 // It only informs operators and `key retire`: no lease, fence or replay depends on it.
 //
 // A dormant session is judged by the first row that applies:
-//   its process has exited                                            idle: no problem
+//   its process has exited, or it has confirmed a `cluster stop`      idle: no problem
 //   its mount point has a newer session, or it held no write lease    idle
 //   no leader knows its leases                                        unknown
 //   its connection closed, and its last report had nothing unwritten  unknown
@@ -41,6 +41,7 @@ private:
     using MountPoint = std::tuple<std::string, std::string, uint64_t>;  // host, path, credential
     struct Watched {
         std::string name;
+        std::string mount_point;  // as a shell word
         std::optional<Nanos> remounted_at = {};
         std::optional<bool> held_write_lease = {};  // when it fell silent
     };
@@ -50,6 +51,7 @@ private:
     std::optional<Verdict> verdict(const LiveSession& session) const;  // none: unknown, or awake
     bool is_obsolete(const record::WriterNote& note) const;
     void update_notes();
+    std::vector<WriterFacts::Fence> fences() const;
 
     Leader& leader_;
     const SessionService& sessions_;

@@ -17,6 +17,11 @@ std::string unwritten_text(const WriterFacts::Client& client) {
     return client.count == 0 ? "" : fmt::format(" ({} unwritten)", size_text(client.count));
 }
 
+std::string inodes_text(const WriterFacts::Client& client) {
+    return fmt::format(
+        "{} {}", client.count, client.count == 1 ? "file or directory" : "files or directories");
+}
+
 Problem::Step evict_step(const WriterFacts::Client& client) {
     return {"if it will not return", "lumeofs client evict " + client.session.to_string()};
 }
@@ -51,27 +56,57 @@ Problem dormant_client(const WriterFacts::Client& client) {
 Problem lost_changes(const WriterFacts::Client& client) {
     return {"CHANGES_LOST",
             "",
-            fmt::format("the client of {} crashed and may have lost unsynced changes to {} {}",
+            fmt::format("the client of {} crashed and may have lost unsynced changes to {}",
                         client.name,
-                        client.count,
-                        client.count == 1 ? "file or directory" : "files or directories"),
+                        inodes_text(client)),
             {{"check what was written there; on that host", "journalctl -t lumeofs-fuse"},
              {"this notice stays for an hour; to hide it", "lumeofs mute CHANGES_LOST --for 1h"}},
-            "",
+            "Files and directories that were changed just before the crash may lack those changes.",
             client.count};
 }
 
-void add_client_problems(const std::vector<WriterFacts::Client>& clients,
-                         Problem (*describe)(const WriterFacts::Client&),
+Problem fenced_author(const WriterFacts::Fence& fence) {
+    const std::string author =
+        fmt::format("user {}{}{}", fence.uid, fence.group.empty() ? "" : " in ", fence.group);
+    const bool binds_group = fence.uid == 0 && !fence.group.empty();
+    Problem problem{"CHANGES_LOST",
+                    author,
+                    fmt::format("{} has lost changes to {} on {}",
+                                author,
+                                inodes_text(fence.client),
+                                fence.client.name),
+                    {{"check what was written there; then on that host, as this user or root",
+                      "lumeofs sync --accept-loss " + fence.mount_point}},
+                    fmt::format("On that mount, {}{}renames and links by {} fail with EIO.",
+                                fence.stops_creation ? "creations, " : "",
+                                fence.stops_removal ? "removals, truncations, " : "",
+                                fence.binds_all ? "all users"
+                                : binds_group   ? "this control group"
+                                                : "this user"),
+                    fence.client.count,
+                    fence.paths};
+    if (!fence.binds_all && !fence.group.empty())
+        problem.next.push_back({"or end that service, container or login session", ""});
+    return problem;
+}
+
+const WriterFacts::Client& client_of(const WriterFacts::Client& client) { return client; }
+const WriterFacts::Client& client_of(const WriterFacts::Fence& fence) { return fence.client; }
+
+template <typename Fact>
+void add_client_problems(const std::vector<Fact>& facts,
+                         Problem (*describe)(const Fact&),
                          std::vector<Problem>& found) {
-    for (const WriterFacts::Client& client :
-         std::span(clients).first(std::min(clients.size(), kWritersNamed))) {
-        found.push_back(describe(client));
-        found.back().about = "session " + client.session.to_string();
-        found.back().age = client.age;
+    for (const Fact& fact : std::span(facts).first(std::min(facts.size(), kWritersNamed))) {
+        Problem& problem = found.emplace_back(describe(fact));
+        problem.about = fmt::format("session {}{}{}",
+                                    client_of(fact).session.to_string(),
+                                    problem.about.empty() ? "" : ", ",
+                                    problem.about);
+        problem.age = client_of(fact).age;
     }
-    if (clients.size() > kWritersNamed)
-        found.back().title += fmt::format(" (and {} more like it)", clients.size() - kWritersNamed);
+    if (facts.size() > kWritersNamed)
+        found.back().title += fmt::format(" (and {} more like it)", facts.size() - kWritersNamed);
 }
 
 }  // namespace
@@ -80,16 +115,25 @@ void diagnose_writers(const WriterFacts& facts, std::vector<Problem>& found) {
     add_client_problems(facts.stuck, stuck_write_back, found);
     add_client_problems(facts.dormant_writers, dormant_writer, found);
     add_client_problems(facts.dormant_unknown, dormant_client, found);
-    add_client_problems(facts.crashed, lost_changes, found);
+    add_client_problems(facts.fences, fenced_author, found);
+    // The notice of a crash advises a mute, which would hide a fence too.
+    std::vector<WriterFacts::Client> crashed = facts.crashed;
+    std::erase_if(crashed, [&facts](const WriterFacts::Client& client) {
+        return std::ranges::any_of(facts.fences, [&client](const WriterFacts::Fence& fence) {
+            return fence.client.session == client.session;
+        });
+    });
+    add_client_problems(crashed, lost_changes, found);
     const WriterFacts::Files& files = facts.incomplete;
     if (files.count == 0) return;
     found.push_back({"FILES_INCOMPLETE",
                      "",
                      fmt::format("{}{} whose writer did not store all data",
                                  files.whole ? "" : "at least ",
-                                 count_text(files.count, "new file")),
+                                 count_text(files.count, "file")),
                      {{"if the writer is dormant, reconnect it", "lumeofs client list"},
-                      {"otherwise overwrite or delete the files", "lumeofs rm FILE"}},
+                      {"otherwise rewrite or delete the files", "lumeofs rm FILE"},
+                      {"to use a file as it is, in a mount", "touch FILE"}},
                      "",
                      files.count,
                      files.first});

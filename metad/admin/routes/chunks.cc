@@ -223,6 +223,7 @@ void show_file(Office& at, const ApiRequest& request, const ApiDone& done) {
                        {"mtime_ns", FileTime(attr->mtime).ns()},
                        {"inline", attr->is_inline},
                        {"incomplete", at.jobs.incomplete.is_incomplete(ino)},
+                       {"lost_data", at.jobs.incomplete.is_marked(ino)},
                        {"open", at.leader.leases.is_open(ino)},
                        {"chunks", chunks},
                        {"next", next == 0 ? Json() : Json(std::to_string(next))}};

@@ -36,9 +36,8 @@ void add_writer_metrics(const WriterFacts& writers, Metrics& out) {
     out.gauge("stuck_writers", "Clients whose write-back makes no progress", writers.stuck.size());
     out.gauge(
         "dormant_writers", "Dormant clients that were writing", writers.dormant_writers.size());
-    out.gauge("incomplete_files",
-              "New files whose writer did not store all data",
-              writers.incomplete.count);
+    out.gauge(
+        "incomplete_files", "Files whose writer did not store all data", writers.incomplete.count);
     out.gauge(
         "crash_lost_inodes", "Inodes that lost changes in client crashes of the last hour", lost);
 }

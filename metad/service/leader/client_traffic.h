@@ -5,7 +5,9 @@
 
 #include <algorithm>
 #include <optional>
+#include <span>
 #include <string>
+#include <vector>
 
 #include "common/base/text.h"
 #include "common/wire/activity.h"
@@ -14,6 +16,9 @@
 namespace lumeofs::metad {
 
 struct ClientTraffic {
+    static constexpr size_t kFencesMax = 16;
+    static constexpr size_t kInodesMax = 10;  // of a fence, and marked ones
+
     struct Counter {
         uint64_t total = 0;  // since the mount started
         ReportedRate rate;
@@ -30,13 +35,15 @@ struct ClientTraffic {
     std::string stalled_on;      // escaped
     uint64_t lost_in_crash = 0;  // files and directories
     Nanos loss_reported_at = 0;  // first, to this leader
+    std::vector<wire::LossFenceT> fences;  // with escaped groups
+    Nanos fenced_at = 0;                   // first reported, to this leader
+    std::vector<uint64_t> marked;          // files whose mark the cluster lacks
     Nanos activity_wanted_until = 0;
     std::optional<wire::ActivityT> activity;  // of the last renewal, while it is wanted
 
     void note(const wire::RenewT& renewal, Nanos now) {
         constexpr size_t kReleaseMax = 64;
         constexpr size_t kCauseMax = 120;
-        constexpr uint64_t kCountMax = uint64_t{1} << 48;  // sums over all sessions cannot overflow
         const auto advance = [now](Counter& counter, uint64_t total) {
             counter.rate.note(total, now);
             counter.total = total;
@@ -48,9 +55,7 @@ struct ClientTraffic {
         unwritten_bytes = std::min(renewal.unwritten_bytes, kCountMax);
         stalled = std::clamp<Nanos>(renewal.stalled_ns, 0, 365 * kDay);
         stalled_on = excerpt(renewal.stalled_on, kCauseMax);
-        const uint64_t lost = std::min(renewal.lost_in_crash, kCountMax);
-        if (lost != lost_in_crash) loss_reported_at = now;
-        lost_in_crash = lost;
+        note_losses(renewal, now);
         release = renewal.release.substr(0, kReleaseMax);
         kernel = excerpt(renewal.kernel, kReleaseMax);
         restarts = renewal.restarts;
@@ -58,6 +63,31 @@ struct ClientTraffic {
         activity.reset();
         if (renewal.activity && now < activity_wanted_until && is_bounded(*renewal.activity))
             activity = *renewal.activity;
+    }
+
+private:
+    static constexpr uint64_t kCountMax = uint64_t{1} << 48;  // sums over sessions cannot overflow
+
+    void note_losses(const wire::RenewT& renewal, Nanos now) {
+        constexpr size_t kGroupMax = 256;
+        const auto first = [](const std::vector<uint64_t>& inodes) {
+            const auto kept = std::span(inodes).first(std::min(inodes.size(), kInodesMax));
+            return std::vector<uint64_t>(kept.begin(), kept.end());
+        };
+        const uint64_t lost = std::min(renewal.lost_in_crash, kCountMax);
+        if (lost != lost_in_crash) loss_reported_at = now;
+        lost_in_crash = lost;
+        marked = first(renewal.marked);
+        if (fences.empty()) fenced_at = now;
+        fences.clear();
+        for (const auto& sent : renewal.fences) {
+            if (fences.size() == kFencesMax) break;
+            wire::LossFenceT fence = *sent;
+            fence.group = excerpt(sent->group, kGroupMax);
+            fence.inodes = first(sent->inodes);
+            fence.count = std::min(sent->count, kCountMax);
+            fences.push_back(fence);  // a copy has no spare capacity
+        }
     }
 };
 
