@@ -47,6 +47,8 @@ constexpr Word kWords[] = {
     {"WHICH", "ID or name of the token"},
     {"WHOSE", "Mount point or node (default: the leader)"},
     {"--accept", "Mark these files as checked"},
+    {"--accept-loss",
+     "First end your fences after a loss of changes; root ends those of all users"},
     {"--address=HOST",
      "Address at which others reach this host (default: its only non-loopback address)"},
     {"--all", "Restart every server, for example after a configuration change"},

@@ -31,6 +31,7 @@
 #include "common/env/local_address.h"
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
+#include "fuse/callers/author_search.h"
 #include "fuse/guard/host_order.h"
 #include "fuse/guard/shared_guard.h"
 #include "fuse/kernel/kernel_mount.h"
@@ -391,6 +392,8 @@ int run(MountOptions options, GuardLink& guard, GuardPacket& start) {
     client_options.keys = *keys;
     ThreadInspector inspector(loop);
     client_options.inspect_thread = std::ref(inspector);
+    AuthorSearch authors(loop, getppid());
+    client_options.find_author = std::ref(authors);
     MountFlags flags(options, !is_first);
     client_options.atime = [&flags](bool directory) { return atime_rule(flags.now(), directory); };
     client_options.deferred = [&] { return deferred_by(flags.now(), options); };

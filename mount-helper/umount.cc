@@ -67,21 +67,46 @@ std::string enter_mount(const Order& order, int copy) {
     return copy < 0 ? order.directory : "/proc/self/fd/" + std::to_string(copy);
 }
 
+// Compact JSON, or "".
+std::string figures_of(const std::string& path) {
+    std::string text(64 * 1024, '\0');
+    const ssize_t size = getxattr(path.c_str(), kStatsAttribute, text.data(), text.size());
+    text.resize(size < 0 ? 0 : static_cast<size_t>(size));
+    return text;
+}
+
+bool is_loss(int error) { return error == EIO || error == ENOSPC || error == EDQUOT; }
+
+// Only fences have a "text". It is printed as JSON has escaped it.
+void name_fences(const Order& order, const std::string& figures) {
+    constexpr std::string_view kKey = "\"text\":\"";
+    size_t at = figures.find(kKey);
+    if (at == std::string::npos) return;
+    for (size_t end = 0; at != std::string::npos; at = figures.find(kKey, end)) {
+        end = at += kKey.size();
+        while (end < figures.size() && figures[end] != '"') end += figures[end] == '\\' ? 2U : 1U;
+        const std::string text = figures.substr(at, end - at);
+        std::fprintf(stderr, "umount: %s: %s\n", order.directory.c_str(), text.c_str());
+    }
+    std::fprintf(stderr,
+                 "umount: %s: that ends with the mount, or with `lumeofs sync --accept-loss DIR`\n",
+                 order.directory.c_str());
+}
+
 int sync_now(const Order& order, int copy) {
     const std::string path = enter_mount(order, copy);
     if (path.empty()) return EINVAL;
-    return getxattr(path.c_str(), kSyncAttribute, nullptr, 0) < 0 ? errno : 0;
+    const int error = getxattr(path.c_str(), kSyncAttribute, nullptr, 0) < 0 ? errno : 0;
+    if (is_loss(error)) name_fences(order, figures_of(path));
+    return error;
 }
 
 // In a child. Writes a byte whenever the mount has less data to write than a second before.
 void report_progress(const Order& order, int copy, int to) {
     constexpr std::string_view kKey = "\"dirty_bytes\":";
     const std::string path = enter_mount(order, copy);
-    std::vector<char> stats(64 * 1024);
     for (unsigned long long before = 0;; sleep(1)) {
-        const ssize_t size = getxattr(path.c_str(), kStatsAttribute, stats.data(), stats.size());
-        if (size < 0) return;
-        const std::string text(stats.data(), static_cast<size_t>(size));
+        const std::string text = figures_of(path);
         const size_t at = text.find(kKey);
         if (at == std::string::npos) return;
         const unsigned long long now = std::strtoull(&text[at + kKey.size()], nullptr, 10);
@@ -139,14 +164,14 @@ int sync_in_time(const Order& order, int copy) {
 
 // "": none. Another user's mount may not be asked.
 std::string complaint(int error) {
+    if (is_loss(error)) {
+        return "changes that the mount had acknowledged are lost; its log lists them "
+               "(log_file, or `journalctl -t lumeofs-fuse`)";
+    }
     switch (error) {
         case 0:
         case EACCES: return "";
         case ENOTCONN: return "lumeofs-fuse had died; unsynced changes may be lost";
-        case EIO:
-        case ENOSPC:
-            return "changes that the mount had acknowledged are lost; its log lists them "
-                   "(log_file, or `journalctl -t lumeofs-fuse`)";
         case ETIMEDOUT:
             return "the last changes may not be durable yet; lumeofs-fuse is still writing them, "
                    "so keep this host running until it exits, and see `lumeofs status`";

@@ -15,6 +15,9 @@ namespace lumeofs {
 inline constexpr const char* kStatsAttribute = "system.lumeofs.stats";
 // It answers for this one when all that it has answered before is durable.
 inline constexpr const char* kSyncAttribute = "system.lumeofs.sync";
+// Reading this one ends the fences of the caller's user, or all if that is root. Its value lists
+// them, as the figures do. A read without room for the value fails with ERANGE and ends none.
+inline constexpr const char* kAcceptLossAttribute = "system.lumeofs.accept_loss";
 
 // Counts, buckets and parts are since the start; p50, p99 and max are of the last minute.
 Json stats_json(const RequestStats& requests);

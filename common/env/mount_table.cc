@@ -23,7 +23,8 @@ std::vector<HostMount> read_mount_table(const std::string& file) {
                          .point = text(mnt_fs_get_target(row)),
                          .type = text(mnt_fs_get_fstype(row)),
                          .source = text(mnt_fs_get_source(row)),
-                         .options = text(mnt_fs_get_options(row))});
+                         .options = text(mnt_fs_get_options(row)),
+                         .root = text(mnt_fs_get_root(row))});
     }
     return table;
 }

@@ -18,7 +18,8 @@ struct HostMount {
     int parent = 0;
     dev_t device = 0;  // of the superblock: equal for bind mounts and btrfs subvolumes
     std::string point, type, source;
-    std::string options;  // of the mount and of its superblock
+    std::string options;    // of the mount and of its superblock
+    std::string root = {};  // the directory of its file system that is mounted
 };
 
 // Empty if the file cannot be read.

@@ -11,6 +11,7 @@
 
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include "common/admin/figures.h"
 #include "common/admin/mount_upgrade.h"
 #include "common/base/log.h"
 #include "fuse/kernel/convert.h"
@@ -103,6 +104,11 @@ std::string_view attribute_name_of(const fuse_in_header& request, size_t size) {
     return {reinterpret_cast<const char*>(get + 1), size - sizeof request - sizeof *get};
 }
 
+bool opens_for_writing(const fuse_in_header& request, size_t size) {
+    const auto* open = arguments_of<fuse_open_in>(request, size);
+    return request.opcode == FUSE_OPEN && open && (open->flags & O_ACCMODE) != O_RDONLY;
+}
+
 }  // namespace
 
 RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags) {
@@ -125,9 +131,9 @@ RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags) 
     facts.waits_for_lock = request.opcode == FUSE_SETLKW && lock && lock->lk.type != F_UNLCK;
     facts.is_repeatable = request.opcode == FUSE_READ || request.opcode == FUSE_SETLKW;
     const std::string_view name = attribute_name_of(request, size);
-    const bool changes = facts.effect == RawFacts::Effect::changes ||
-                         name.starts_with(kUpgradeByAdministrator) ||
-                         name.starts_with(kUpgradeByOwner);
+    const bool changes =
+        facts.effect == RawFacts::Effect::changes || name.starts_with(kUpgradeByAdministrator) ||
+        name.starts_with(kUpgradeByOwner) || name.starts_with(kAcceptLossAttribute);
     // A page is the file's content, not a call: the kernel may write it back any number of times.
     const auto* write = arguments_of<fuse_write_in>(request, size);
     facts.is_page =
@@ -136,6 +142,10 @@ RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags) 
     facts.may_have_run = facts.runs_once && (request.unique & kIsResent) != 0;
     facts.depends_on_user = (changes && request.opcode != FUSE_WRITE) ||
                             request.opcode == FUSE_LISTXATTR || name.starts_with("system.lumeofs.");
+    // The author of a write is the file's opener.
+    facts.has_author = (changes && request.opcode != FUSE_WRITE) ||
+                       opens_for_writing(request, size) || request.opcode == FUSE_FSYNCDIR ||
+                       name.starts_with(kSyncAttribute);
     if (flags.tells_fsetid()) facts.has_fsetid = fsetid_of(request, size);
     if (request.opcode == FUSE_SETXATTR && flags.extends_setxattr() &&
         arguments_of<fuse_setxattr_in>(request, size) != nullptr)

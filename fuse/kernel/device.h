@@ -57,6 +57,7 @@ struct RawFacts {
     bool may_have_run = false;          // such a change that a crashed client had received
     bool waits_for_lock = false;
     bool depends_on_user = false;
+    bool has_author = false;  // it can lead to a loss, or be fenced after one (client::Author)
     std::optional<bool> has_fsetid;
     std::optional<bool> keeps_setgid;  // SETXATTR of an ACL
     bool clear_suid = false;           // SETATTR; a write clears them by its uid

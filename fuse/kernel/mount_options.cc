@@ -192,6 +192,14 @@ constexpr Text kTexts[] = {
          to.kernel_cache = text != "0";
          return text == "0" || text == "1";
      }},
+    {"on_loss",
+     "author, mount or continue (whose removals and renames fail after a loss)",
+     [](MountOptions& to, const std::string& text) {
+         to.client.on_loss = text == "continue" ? client::OnLoss::go_on
+                             : text == "mount"  ? client::OnLoss::mount
+                                                : client::OnLoss::author;
+         return text == "author" || text == "mount" || text == "continue";
+     }},
     {"key_file",
      "an absolute path instead of /etc/lumeofs/client.key, or none",
      [](MountOptions& to, const std::string& text) {
@@ -317,6 +325,7 @@ std::string options_in_force(const MountOptions& options) {
     all.insert(
         {{"restart", "restart"}, {"sync_close", "nosync_close"}, {"sole_writer", "nosole_writer"}});
     all.insert({{"subdir", "subdir=" + options.client.subdir}, {"log_level", "log_level=info"}});
+    all.insert({"on_loss", "on_loss=author"});
     for (const Number& number : kNumbers) {
         const auto get = [&](auto field) { return static_cast<uint64_t>(options.client.*field); };
         const std::string name = number.name;

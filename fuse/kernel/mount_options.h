@@ -26,7 +26,11 @@ struct MountOptions {
     std::string source;           // shown by mount(8) and df(1)
     bool source_differs = false;  // from the given one: it has got the directory of subdir=
     std::string mount_point;
-    client::ClientOptions client;
+    client::ClientOptions client = [] {
+        client::ClientOptions of_mount;
+        of_mount.on_loss = client::OnLoss::author;
+        return of_mount;
+    }();
     unsigned long mount_flags = MS_NODEV | MS_NOSUID;  // of mount(2)
     unsigned long named_flags = 0;                     // those that an option has set or cleared
     // Those of ours, by what they set: "soft" -> "hard", "timeo" -> "timeo=5".

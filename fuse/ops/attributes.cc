@@ -7,6 +7,8 @@
 #include "common/admin/mount_control.h"
 #include "common/admin/mount_upgrade.h"
 #include "common/base/cluster_id.h"
+#include "common/base/log.h"
+#include "common/base/text.h"
 #include "fuse/callers/callers.h"
 #include "fuse/ops/ops.h"
 #include "fuse/serving/control_channel.h"
@@ -199,6 +201,41 @@ auto sized_answer(size_t size) {
     };
 }
 
+// Those of `uid`, or all for root. Only so many are listed that an attribute can hold them.
+std::vector<Json> fences_json(const std::vector<client::FenceStatus>& fences, uid_t uid) {
+    constexpr size_t kFencesListed = 20;
+    std::vector<Json> listed;
+    for (const client::FenceStatus& fence : fences) {
+        if (listed.size() == kFencesListed) break;
+        if (uid != 0 && fence.author.uid != uid) continue;
+        std::vector<Json> inodes;
+        for (const InodeId ino : fence.inodes) inodes.emplace_back(ino.to_string());
+        listed.push_back({{"uid", fence.author.uid},
+                          {"group", Json::unless_empty(excerpt(fence.group, 256))},
+                          {"count", fence.count},
+                          {"inodes", inodes},
+                          {"text", fence.text()}});
+    }
+    return listed;
+}
+
+// An overlay forwards the request with the credentials of its mounter, so /proc must agree.
+void accept_loss(Request& request, size_t size) {
+    const uid_t uid = request.caller().author.uid;
+    const std::optional<FileUser> user = file_user_of(request.caller().pid);
+    if (user && user->uid != uid) return request.error(Status(Errc::perm));
+    client::Vfs& vfs = request.session().vfs();
+    const std::vector<client::FenceStatus> fences = vfs.status().fences;
+    const std::string text = Json(fences_json(fences, uid)).compact();
+    if (text.size() > size) return request.error(Status(Errc::range));
+    for (const client::FenceStatus& fence : fences) {
+        if (uid == 0 || fence.author.uid == uid)
+            LFS_LOG(warn, "user {} accepts this loss: {}", uid, fence.text());
+    }
+    vfs.parts().losses().accept(uid);
+    request.bytes(Bytes(text.begin(), text.end()));
+}
+
 Bytes figures_of(const client::Vfs& vfs) {
     const client::ClientStatus status = vfs.status();
     const std::string text =
@@ -206,6 +243,7 @@ Bytes figures_of(const client::Vfs& vfs) {
             .merge({{"dirty_bytes", status.dirty_bytes},
                     {"changes_logged", status.changes_logged},
                     {"changes_lost", status.changes_lost},
+                    {"fences", fences_json(status.fences, 0)},
                     {"recovery_pending", status.recovery_pending},
                     {"recalls_waited_out", status.recalls_waited_out},
                     {"lease_valid", status.lease_valid},
@@ -244,9 +282,9 @@ void get_xattr(fuse_req_t req, fuse_ino_t ino, const char* name, size_t size) {
     }
     s.run_at(req, "getxattr", {ino}, [=, &s, name = std::string(name)](RequestPtr r) {
         if (name == kStatsAttribute) return sized_answer(size)(*r, figures_of(s.vfs()));
+        if (name == kAcceptLossAttribute) return accept_loss(*r, size);
         if (name == kSyncAttribute) {
-            return s.vfs().sync_all(r->caller(), [=, &s](const Status& status) {
-                if (client::CrashLedger* ledger = s.ledger()) ledger->synced_all();
+            return s.vfs().sync_all(r->caller(), [=](const Status& status) {
                 status.is_ok() ? sized_answer(size)(*r, {}) : r->error(status);
             });
         }

@@ -89,7 +89,7 @@ void read_directory_plus(
 
 void sync_directory(fuse_req_t req, fuse_ino_t /*ino*/, int /*datasync*/, fuse_file_info* info) {
     Session& s = session_of(req);
-    s.run(req, "fsyncdir", [&s, handle = info->fh](RequestPtr r) {
+    s.run_at(req, "fsyncdir", {}, [&s, handle = info->fh](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().fsyncdir(caller, handle, done_status(r));
     });

@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "fuse/callers/callers.h"
 #include "fuse/callers/file_user_lookup.h"
+#include "fuse/callers/group_lookup.h"
 #include "fuse/kernel/open_reply.h"
 #include "fuse/serving/control_channel.h"
 #include "fuse/serving/session.h"
@@ -18,18 +19,28 @@ namespace {
 constexpr uid_t kNoUid = static_cast<uid_t>(-1);  // FUSE_INVALID_UIDGID
 constexpr uid_t kNobody = 65'534;
 
+struct Users {
+    FileUser acting;
+    uid_t author;
+};
+
 // An export may begin to squash later. An unknown caller then counts as root, whom it confines.
-FileUser user_of(Session& session, const fuse_ctx& context) {
-    if (context.uid != kNoUid) return {context.uid, context.gid};
+// With id mapping, a creation names the mapped user, but its author is that of the other requests.
+Users users_of(Session& session, const fuse_ctx& context) {
+    const bool is_named = context.uid != kNoUid;
+    if (is_named && !session.maps_ids()) return {{context.uid, context.gid}, context.uid};
     const wire::ExportT* exported = session.vfs().exported();
     const bool squashes = exported != nullptr && exported->ids;
     const FileUser unknown = squashes ? FileUser{0, 0} : FileUser{kNobody, kNobody};
     const RawFacts& facts = session.raw();
     const bool is_in_view = client::ViewNumbers::is_view(session.inode(facts.node));
-    if (!squashes && !facts.depends_on_user && (!is_in_view || facts.is_repeatable))
-        return {kNobody, kNoUid};
+    const bool matters =
+        !is_named && (squashes || facts.depends_on_user || (is_in_view && !facts.is_repeatable));
     static FileUserLookup users;
-    return users.of(context.pid).value_or(unknown);
+    const auto real = matters || facts.has_author ? users.of(context.pid) : std::nullopt;
+    const uid_t author = real ? real->uid : kNobody;
+    if (is_named) return {{context.uid, context.gid}, author};
+    return {matters ? real.value_or(unknown) : FileUser{kNobody, kNoUid}, author};
 }
 
 std::unique_ptr<Operation> begin_watching(Session& session,
@@ -50,12 +61,18 @@ std::unique_ptr<Operation> begin_watching(Session& session,
 Request::Request(Session& session, fuse_req_t req, const char* name)
     : session_(session), req_(req), name_(name), facts_(session.raw()) {
     const fuse_ctx* context = fuse_req_ctx(req);
-    const FileUser user = user_of(session, *context);
+    const auto [user, author] = users_of(session, *context);
     caller_.uid = local_uid_ = user.uid;
     caller_.gid = user.gid;
     caller_.has_exact_ids = context->uid != kNoUid;
     // With id mapping, one thread's requests name different users.
     caller_.pid = caller_id(context->pid, session.maps_ids() ? 0 : user.uid);
+    caller_.author.uid = author;
+    if (GroupLookup* groups = facts_.has_author ? session.groups() : nullptr) {
+        const std::optional<uint64_t> group = groups->known(caller_.pid);
+        caller_.author.group = group.value_or(0);
+        lacks_group_ = !group;
+    }
     caller_.has_fsetid = facts_.has_fsetid;
     caller_.umask = context->umask;
     caller_.has_group = has_group;

@@ -65,6 +65,7 @@ private:
     client::Caller caller_;
     const RawFacts facts_;
     uid_t local_uid_ = 0;
+    bool lacks_group_ = false;            // of its author: see Session::run_at()
     std::unique_ptr<Operation> watched_;  // only while somebody watches the activity
 };
 

@@ -13,7 +13,7 @@
 #include "common/base/assert.h"
 #include "common/base/log.h"
 #include "common/env/daemon.h"
-#include "fuse/callers/callers.h"
+#include "fuse/callers/group_lookup.h"
 #include "fuse/guard/device_gate.h"
 #include "fuse/guard/request_journal.h"
 #include "fuse/kernel/queue_lap.h"
@@ -96,6 +96,8 @@ void Session::serve(const Task& usable) {
         LFS_ASSERT(fcntl(device, F_SETFL, O_RDWR | O_NONBLOCK) == 0);
         serving_ = true;
         control_ = std::make_unique<ControlChannel>(loop_, vfs_);
+        if (options_.client.on_loss != client::OnLoss::go_on)
+            groups_ = std::make_unique<GroupLookup>(loop_);
         // Also an ACL from a crashed client. On a new mount the kernel would discard the reply to a
         // first GETATTR, and refuse its caller because the root has no mode yet.
         if (is_successor_) forget_attributes(vfs_.root());
@@ -124,6 +126,7 @@ void Session::serve(const Task& usable) {
         copies_->wait();
         unmount_timer_.stop();
         upgrade_.end();
+        groups_.reset();
         signalled_.clear();
         control_.reset();
         ledger_.reset();
@@ -229,11 +232,8 @@ void Session::record(const Request& request) {
     // Reads are repeatable, and give the kernel pages.
     if (!ledger_ || (facts.effect == Effect::none && !facts.is_repeatable)) return;
     const InodeId ino = inode(facts.node);
-    ledger_->note_pages(ino);
-    if (facts.effect == Effect::changes) ledger_->changed(ino, request.caller().pid);
-    if (facts.other_node != 0) ledger_->changed(inode(facts.other_node), request.caller().pid);
-    if (facts.effect == Effect::syncs) ledger_->synced(ino);
-    if (facts.effect == Effect::flushes) ledger_->flushed(ino);
+    ledger_->used(ino);
+    if (facts.other_node != 0) ledger_->used(inode(facts.other_node));
     if (facts.effect == Effect::flushes || facts.effect == Effect::locks)
         ledger_->locks_changed(ino);
 }
@@ -360,6 +360,15 @@ void Session::watch(Request& request) {
     if (request.facts().is_repeatable)
         repeatable_[request.raw()].assign(dispatched_.begin(), dispatched_.end());
     fuse_req_interrupt_func(request.raw(), interrupted, this);
+}
+
+void Session::prepare(const RequestPtr& request, Nodes nodes, Task then) {
+    if (!request->lacks_group_) return check_inside(request, nodes, std::move(then));
+    groups_->find(request->caller().pid, [=, this](uint64_t group) {
+        request->caller_.author.group = group;
+        if (stopping_) return;
+        is_inside(nodes[0]) && is_inside(nodes[1]) ? then() : check_inside(request, nodes, then);
+    });
 }
 
 void Session::check_inside(const RequestPtr& request, Nodes nodes, Task then) {

@@ -41,6 +41,7 @@ namespace lumeofs::fusefs {
 
 class BulkCopies;
 class ControlChannel;
+class GroupLookup;
 class RequestJournal;
 
 class Session {
@@ -98,6 +99,7 @@ public:
     client::CrashLedger* ledger() { return ledger_.get(); }  // null: no restart after a crash
     void record(const Request& request);                     // in it, just before the answer
     ControlChannel* control() { return control_.get(); }     // null unless it is serving
+    GroupLookup* groups() { return groups_.get(); }          // likewise, or if no loss fences
     ThreadInspector& inspector() { return *inspector_; }
     LiveUpgrade& upgrade() { return upgrade_; }
     SecondTries& second_tries() { return second_tries_; }
@@ -123,13 +125,15 @@ public:
     }
 
     // The same for a request that is about nodes, not about data. On the mount of a subdirectory it
-    // is ESTALE if another mount has moved one of them out. `body` may run later.
+    // is ESTALE if another mount has moved one of them out. `body` may run later, when the control
+    // group of the request's author is known. Its thread waits meanwhile, and so keeps its order.
     using Nodes = std::array<fuse_ino_t, 2>;  // 0: none
     template <typename F>
     void run_at(fuse_req_t req, const char* name, Nodes nodes, F body) {
         run(req, name, [&](RequestPtr request) {
-            if (is_inside(nodes[0]) && is_inside(nodes[1])) return body(std::move(request));
-            check_inside(request, nodes, [request, body = std::move(body)] { body(request); });
+            if (!request->lacks_group_ && is_inside(nodes[0]) && is_inside(nodes[1]))
+                return body(std::move(request));
+            prepare(request, nodes, [request, body = std::move(body)] { body(request); });
         });
     }
 
@@ -191,6 +195,7 @@ private:
     };
 
     bool is_inside(fuse_ino_t node) const { return node == 0 || vfs_.is_inside(inode(node)); }
+    void prepare(const RequestPtr& request, Nodes nodes, Task then);
     void check_inside(const RequestPtr& request, Nodes nodes, Task then);
     void take_from_kernel(Nodes nodes, Task then);
     void start_kernel_caches(Task done);
@@ -235,6 +240,7 @@ private:
     bool root_is_gone_ = false;
     std::unique_ptr<Telling> telling_;
     std::unique_ptr<ControlChannel> control_;
+    std::unique_ptr<GroupLookup> groups_;
     std::atomic<bool> stopping_{false};
     std::mutex end_mutex_;  // guards ended_
     std::condition_variable end_changed_;

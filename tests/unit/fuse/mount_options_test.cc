@@ -80,6 +80,16 @@ TEST_CASE("the flags of mount(8), of which the last one counts") {
     CHECK((again->mount_flags & MS_RDONLY) != 0);
 }
 
+TEST_CASE("a loss fences its author unless on_loss says otherwise") {
+    CHECK(parse("h1")->client.on_loss == client::OnLoss::author);
+    CHECK(says(options_in_force(*parse("h1")), "on_loss=author\n"));
+    CHECK(parse("h1", "on_loss=mount")->client.on_loss == client::OnLoss::mount);
+    CHECK(parse("h1", "on_loss=continue")->client.on_loss == client::OnLoss::go_on);
+    CHECK(parse("h1", "on_loss=mount,on_loss=author")->client.on_loss == client::OnLoss::author);
+    CHECK(says(refusal("h1", "on_loss=all"), "author, mount or continue"));
+    CHECK(says(refusal("h1", "on_loss"), "author, mount or continue"));
+}
+
 TEST_CASE("everything is quick unless an option says what is to wait") {
     CHECK(parse("h1")->kernel_cache);
     CHECK(parse("h1", "kernel_cache_ms=50")->kernel_cache);

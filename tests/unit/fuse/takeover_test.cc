@@ -14,6 +14,7 @@
 #include <string>
 #include <thread>
 
+#include "common/admin/figures.h"
 #include "common/base/prng.h"
 #include "fuse/guard/client_process.h"
 #include "fuse/guard/device_gate.h"
@@ -29,7 +30,7 @@ template <typename Arguments>
 struct RawRequest {
     fuse_in_header header = {};
     Arguments arguments = {};
-    char text[16] = {};
+    char text[32] = {};
 
     RawFacts read(uint32_t opcode, uint64_t unique, const InitFlags& flags = {}) {
         header.len = sizeof *this;
@@ -61,6 +62,28 @@ TEST_CASE("a resent change may have run, and a resent query is served") {
         CHECK_FALSE(request.read(opcode, 2 | kResentBit).may_have_run);
     request.arguments.flags = O_WRONLY | O_TRUNC;
     CHECK(request.read(FUSE_OPEN, 2 | kResentBit).may_have_run);
+}
+
+TEST_CASE("the acceptance of a loss is a change, and a barrier is not") {
+    RawRequest<fuse_getxattr_in> request;
+    std::strcpy(request.text, kAcceptLossAttribute);
+    const RawFacts acceptance = request.read(FUSE_GETXATTR, 2 | kResentBit);
+    CHECK((acceptance.may_have_run && acceptance.has_author));
+    std::strcpy(request.text, kSyncAttribute);
+    const RawFacts barrier = request.read(FUSE_GETXATTR, 2 | kResentBit);
+    CHECK((!barrier.may_have_run && barrier.has_author));
+    std::strcpy(request.text, kStatsAttribute);
+    CHECK_FALSE(request.read(FUSE_GETXATTR, 2).has_author);
+}
+
+TEST_CASE("only a request that can lose changes, or be fenced, looks for its author") {
+    RawRequest<fuse_open_in> request;
+    for (const uint32_t opcode : {FUSE_CREATE, FUSE_UNLINK, FUSE_SETATTR, FUSE_FSYNCDIR})
+        CHECK(request.read(opcode, 2).has_author);
+    for (const uint32_t opcode : {FUSE_LOOKUP, FUSE_OPEN, FUSE_READ, FUSE_WRITE, FUSE_FLUSH})
+        CHECK_FALSE(request.read(opcode, 2).has_author);
+    request.arguments.flags = O_RDWR;
+    CHECK(request.read(FUSE_OPEN, 2).has_author);
 }
 
 TEST_CASE("an extended SETXATTR tells whether setgid stays, and gets libfuse's form") {
