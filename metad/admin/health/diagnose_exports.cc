@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Export rules whose directories were renamed or removed (export_facts.h).
+// Export rules whose directories were renamed or removed, and the mounts that wait because of it.
 #include <fmt/format.h>
 
 #include <span>
@@ -31,20 +31,23 @@ Problem::Step set_rule_step(const std::string& text,
                         volume_option(rule))};
 }
 
+std::string held_mounts_text(const HeldMounts& mounts) {
+    if (mounts.count == 0) return "";
+    return fmt::format("{} cannot work: {}{}",
+                       count_text(mounts.count, "mount"),
+                       fmt::join(mounts.first, ", "),
+                       mounts.count > mounts.first.size() ? " and others" : "");
+}
+
 Problem missing_export(const DisplacedExport& one) {
     const ExportRule& rule = one.rule;
-    Problem problem{
+    return {
         "EXPORT_MISSING",
         "export " + rule.network,
         fmt::format("the directory {} of the export for {} is missing", rule.path, rule.network),
         {{"restore or create the directory", ""},
-         set_rule_step("to export another one", rule, "PATH")}};
-    if (one.mounts == 0) return problem;
-    problem.impact = fmt::format("{} cannot work: {}{}",
-                                 count_text(one.mounts, "mount"),
-                                 fmt::join(one.first_mounts, ", "),
-                                 one.mounts > one.first_mounts.size() ? " and others" : "");
-    return problem;
+         set_rule_step("to export another one", rule, "PATH")},
+        held_mounts_text(one.mounts)};
 }
 
 Problem moved_export(const DisplacedExport& one) {
@@ -65,6 +68,18 @@ void diagnose_export_directories(const Facts& facts, std::vector<Problem>& found
     for (const DisplacedExport& one :
          std::span(displaced).first(std::min(displaced.size(), kExportRulesNamed)))
         found.push_back(one.current_path.empty() ? missing_export(one) : moved_export(one));
+    size_t named = 0;
+    for (const auto& [why, mounts] : facts.exports.conflicts) {
+        if (++named > kExportRulesNamed) break;
+        found.push_back(
+            {"EXPORT_MISSING",
+             "mount " + mounts.first.at(0),
+             "no export rule admits a running mount: " + why,
+             {{"undo the move or rename, or correct the rule; the mounts then continue with their "
+               "unsynced changes",
+               "lumeofs export list"}},
+             held_mounts_text(mounts)});
+    }
     const ExportRules& orphans = facts.exports.without_volume;
     for (const ExportRule& rule :
          std::span(orphans).first(std::min(orphans.size(), kExportRulesNamed))) {

@@ -20,18 +20,23 @@ struct ExportPlace {
 // By group, path and pinned directory.
 using ExportPlaces = std::map<std::tuple<uint32_t, std::string, InodeId>, ExportPlace>;
 
+struct HeldMounts {
+    size_t count = 0;
+    std::vector<std::string> first = {};
+};
+
 // A rule whose directory is not at its path.
 struct DisplacedExport {
     ExportRule rule;
     std::string current_path = {};  // "": it is missing
-    size_t mounts = 0;              // that the missing directory holds up
-    std::vector<std::string> first_mounts = {};
+    HeldMounts mounts = {};         // that the missing directory holds up
 };
 
 struct ExportFacts {
     ExportPlaces places;  // of this volume
     std::vector<DisplacedExport> displaced;
-    ExportRules without_volume;  // only in group 0
+    std::map<std::string, HeldMounts> conflicts;  // by the reason why no rule admits them
+    ExportRules without_volume;                   // only in group 0
 };
 
 }  // namespace lumeofs::metad

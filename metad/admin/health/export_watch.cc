@@ -55,16 +55,21 @@ void ExportWatch::look_up(const std::vector<const ExportRule*>& rules) {
 void ExportWatch::add_mounts(const std::string& volume, Facts* facts) const {
     Leader& leader = parts_.leader;
     std::vector<DisplacedExport>& displaced = facts->exports.displaced;
+    const auto count = [&leader](SessionId id, HeldMounts& held) {
+        if (++held.count <= kHeldMountsNamed) held.first.push_back(client_name(leader.state, id));
+    };
     const auto add = [&](SessionId id, const std::string& address) {
         const ExportRule* rule = matching_rule(*leader.settings.exports, address, volume);
         if (!rule) return;
         const auto held = std::ranges::find(displaced, *rule, &DisplacedExport::rule);
-        if (held == displaced.end() || !held->current_path.empty()) return;
-        if (++held->mounts <= kHeldMountsNamed)
-            held->first_mounts.push_back(client_name(leader.state, id));
+        if (held != displaced.end() && held->current_path.empty()) count(id, held->mounts);
     };
     const auto& waiting = parts_.sessions.exports().waiting();
-    for (const auto& [id, one] : waiting) add(id, one.address);
+    if (displaced.empty() && waiting.empty()) return;
+    for (const auto& [id, one] : waiting) {
+        one.conflict.empty() ? add(id, one.address)
+                             : count(id, facts->exports.conflicts[one.conflict]);
+    }
     std::set<uint64_t> removed;
     for (const DisplacedExport& one : displaced) {
         if (one.current_path.empty()) removed.insert(one.rule.directory.value);
@@ -105,7 +110,7 @@ void ExportWatch::gather(Facts* facts) {
                 displaced.push_back({*rule, place->current_path});
         }
     }
-    if (!displaced.empty()) add_mounts(volume, facts);
+    add_mounts(volume, facts);
 }
 
 Json export_places_json(const ExportFacts& facts) {

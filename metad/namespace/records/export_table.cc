@@ -40,7 +40,8 @@ ExportTable ExportTable::load(const Records& records) {
                                rule->squash,
                                rule->volume,
                                rule->group,
-                               InodeId{rule->directory}});
+                               InodeId{rule->directory},
+                               rule->former_volume});
     for (const auto& file : stored->files)
         table.files.push_back({NodeId{file->metad}, file->disk, file->digest});
     return table;
@@ -58,6 +59,7 @@ RecordChange ExportTable::save() const {
         row.squash = rule.squash;
         row.group = rule.group;
         row.directory = rule.directory.value;
+        row.former_volume = rule.former_volume;
     }
     for (const File& file : files) {
         auto& row = *stored.files.emplace_back(std::make_unique<wire::StoredExportFileT>());

@@ -23,6 +23,7 @@ struct ExportRule {
     // The directory that `volume` and `path` named when the rule was pinned; 0: it is not pinned.
     uint32_t group = 0;
     InodeId directory = {};
+    std::string former_volume = {};  // `volume` as it was written, once it has followed a rename
 
     bool operator==(const ExportRule&) const = default;
 };

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <tuple>
 
 #include "common/base/network.h"
@@ -70,6 +71,12 @@ void inherit_pins(ExportRules& rules, const ExportRules& earlier) {
     };
     std::map<Key, const ExportRule*> known;
     for (const ExportRule& rule : earlier) known.emplace(key_of(rule), &rule);
+    std::set<Key> written;
+    for (const ExportRule& rule : rules) written.insert(key_of(rule));
+    for (const ExportRule& rule : earlier) {
+        if (!rule.former_volume.empty() && !written.contains(key_of(rule)))
+            known.emplace(Key(rule.network, rule.former_volume, rule.path), &rule);
+    }
     for (ExportRule& rule : rules) {
         const auto same = known.find(key_of(rule));
         if (same == known.end()) continue;
@@ -81,7 +88,9 @@ void inherit_pins(ExportRules& rules, const ExportRules& earlier) {
 void follow_volumes(ExportRules& rules, const VolumeMap& map) {
     for (ExportRule& rule : rules) {
         const Volume* volume = rule.group == 0 ? nullptr : map.find(rule.group);
-        if (volume && !volume->is_deleted()) rule.volume = volume->name;
+        if (!volume || volume->is_deleted() || volume->name == rule.volume) continue;
+        if (rule.former_volume.empty()) rule.former_volume = rule.volume;
+        rule.volume = volume->name;
     }
 }
 

@@ -28,7 +28,8 @@ wire::Squash squash_named(std::string_view name);  // root unless it is "none" o
 // False if the rule opens the root of `default` or of all volumes, which nobody can rename.
 bool needs_pin(const ExportRule& rule);
 std::string_view volume_opened_by(const ExportRule& rule);  // "": all volumes
-// Gives each rule the pin of an earlier rule with the same network, volume and path.
+// Gives each rule the pin of an earlier rule with the same network, volume and path. The former
+// name of a renamed volume also matches, unless another rule has the current one.
 void inherit_pins(ExportRules& rules, const ExportRules& earlier);
 // Gives each pinned rule the current name of its volume.
 void follow_volumes(ExportRules& rules, const VolumeMap& map);

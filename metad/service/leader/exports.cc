@@ -78,10 +78,14 @@ Status narrow(StateMachine& state,
     if (!is_export_below(state, *exported, root.directory)) {
         if (exported->snapshot != 0 ||
             !state.is_below(root.directory, InodeId{exported->root}, &outer)) {
-            return Status(Errc::acces,
+            const auto path = exported->snapshot == 0
+                                  ? current_path_of(state, InodeId{exported->root})
+                                  : std::nullopt;
+            const bool waits = age == SessionAge::attaching && (path || exported->snapshot != 0);
+            return Status(waits ? Errc::conflict : Errc::acces,
                           fmt::format("{} gives access to {}, but {} only to {}",
                                       exported->of,
-                                      exported->path,
+                                      path.value_or(exported->path),
                                       of,
                                       root.path));
         }
@@ -97,6 +101,22 @@ Status narrow(StateMachine& state,
             std::make_unique<wire::IdMap>(wire::squashing_all(wire::kNobodyId, wire::kNobodyId));
     } else if (rule.squash != wire::Squash::nobody && !exported->ids) {
         exported->ids = std::make_unique<wire::IdMap>(wire::squashing_root());
+    }
+    return ok_status();
+}
+
+// A rule for this address that names no volume may mean this one, by a former name.
+Status check_named_volumes(const VolumeMap& map,
+                           const ExportRules& rules,
+                           const std::string& address) {
+    for (const ExportRule& rule : rules) {
+        if (rule.group != 0 || rule.volume.empty() || rule.volume == kDefaultVolume) continue;
+        const auto network = Network::parse(rule.network);
+        if (!network || !network->contains(address) || map.named(rule.volume)) continue;
+        return Status(
+            Errc::conflict,
+            fmt::format(
+                "the export for {} names {}, which is not a volume", rule.network, rule.volume));
     }
     return ok_status();
 }
@@ -178,6 +198,8 @@ Result<std::unique_ptr<wire::ExportT>> export_for(StateMachine& state,
     if (!rules.empty() && !(caller.login.is_set() && caller.role == Role::admin)) {
         const ExportRule* rule = matching_rule(rules, address, volume);
         if (rule == nullptr) {
+            if (age == SessionAge::attaching && group != 0)
+                LFS_TRY(check_named_volumes(cluster.map(), rules, address));
             return Status(Errc::acces,
                           fmt::format("nothing{} is exported to {}: see `lumeofs export list`",
                                       group == 0 ? "" : " of " + volume,

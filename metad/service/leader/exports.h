@@ -37,7 +37,8 @@ Result<uint32_t> group_for(ClusterView& cluster, const Hello& caller, const std:
 std::string name_of_group(ClusterView& cluster, uint32_t group);  // for people
 // Null: everything. Errc::acces: nothing. noent: the directory of its rule is not there.
 // A running session keeps a pinned directory that was removed, because the trash may return it.
-enum class SessionAge : uint8_t { running, fresh };
+// For one that attaches, Errc::conflict replaces a refusal that a rename can cause and undo.
+enum class SessionAge : uint8_t { running, attaching, fresh };
 Result<std::unique_ptr<wire::ExportT>> export_for(StateMachine& state,
                                                   ClusterView& cluster,
                                                   const ExportRules& rules,

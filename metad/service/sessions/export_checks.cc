@@ -28,18 +28,23 @@ Result<std::unique_ptr<wire::ExportT>> ExportChecks::for_new_session(const RpcPe
 
 Result<std::unique_ptr<wire::ExportT>> ExportChecks::for_running_session(
     const RpcPeer& peer) const {
-    return export_for(
-        leader_.state, *leader_.cluster, *leader_.settings.exports, peer.hello(), peer.address());
+    return export_for(leader_.state,
+                      *leader_.cluster,
+                      *leader_.settings.exports,
+                      peer.hello(),
+                      peer.address(),
+                      SessionAge::attaching);
 }
 
 Result<std::unique_ptr<wire::ExportT>> ExportChecks::for_attach(SessionId id, const RpcPeer& peer) {
     auto exported = for_running_session(peer);
-    if (exported.code() != Errc::noent) {
+    if (exported.code() != Errc::noent && exported.code() != Errc::conflict) {
         waiting_.erase(id);
         return exported;
     }
-    waiting_[id] = {peer.address(), leader_.loop.now()};
-    return Status(Errc::unavailable, std::string(exported.status().text()));
+    const std::string why(exported.status().text());
+    waiting_[id] = {peer.address(), leader_.loop.now(), exported.code() == Errc::noent ? "" : why};
+    return Status(Errc::unavailable, why);
 }
 
 void ExportChecks::tick() {

@@ -19,17 +19,19 @@ public:
     struct Waiting {
         std::string address;
         Nanos asked_at = 0;
+        std::string conflict;  // why no rule admits it; "": its rule has no directory
     };
 
     explicit ExportChecks(Leader& leader) : leader_(leader) {}
 
     // As export_for().
     Result<std::unique_ptr<wire::ExportT>> for_new_session(const RpcPeer& peer) const;
-    // Errc::unavailable if its rule has no directory: a refusal would discard unsynced changes.
+    // Errc::unavailable if a rename or removal may be the cause: a refusal would discard unsynced
+    // changes.
     Result<std::unique_ptr<wire::ExportT>> for_attach(SessionId id, const RpcPeer& peer);
     void tick();  // often
 
-    // The sessions that keep trying to attach, but whose rules have no directory.
+    // The sessions that keep trying to attach, and get that error.
     const std::map<SessionId, Waiting>& waiting() const { return waiting_; }
 
 private:

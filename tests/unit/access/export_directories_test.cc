@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // X2: an election changes nothing about a mount's access, whatever happens to its rule's directory.
+#include "metad/namespace/state_machine.h"
 #include "tests/unit/access/fixture.h"
 
 namespace lumeofs::client_test {
@@ -148,14 +149,33 @@ TEST_CASE_FIXTURE(ExportedProject,
     CHECK(!reports("EXPORT_"));
 }
 
-TEST_CASE_FIXTURE(ExportedProject, "export directories: a key that leaves its rule's is refused") {
+TEST_CASE_FIXTURE(ExportedProject, "export directories: a key that leaves its rule's waits") {
     const InodeId inner = made_directory(*owner, project, "inner", 0777);
     export_by_command();
     const auto client =
         mount(token({{"name", "in"}, {"export", "/top/proj/inner"}, {"root", true}}));
     REQUIRE(create_in(*client, inner) == Errc::ok);
+    const InodeId file = made_file(*client, inner, "file", 0666);
+    const HandleId handle = client->open(file)->handle;
+    const Bytes unsynced = pattern(2, 100'000);
+    const uint64_t session = client->vfs->status().session;
+    REQUIRE(client->write(handle, 0, unsynced).is_ok());
     move(project, "inner", top, "inner");
-    CHECK(create_in(*client, inner) == Errc::acces);
+    CHECK(create_in(*client, inner) == Errc::timeout);
+    elect();
+    run_for(2 * kSessionTimeout);
+    CHECK(!leading().state().resolve(inner, fmt::format("made-{}", created)));
+    CHECK(reports("gives access to /top/inner, but the export for 10.0.0.0/8 only to /top/proj"));
+    CHECK(reports("1 mount cannot work"));
+    CHECK(!reports("client evict"));
+    SUBCASE("until it returns") { move(top, "inner", project, "inner"); }
+    SUBCASE("until the rule includes it") {
+        REQUIRE(order({"PUT", "/exports", rule("/top").set("anyway", true)}).is_ok());
+    }
+    REQUIRE(client->fsync(handle).is_ok());
+    CHECK(client->vfs->status().session == session);
+    CHECK((*owner->read(owner->open(file, 0)->handle, 0, 200'000) == unsynced));
+    CHECK(!reports("EXPORT_"));
 }
 
 TEST_CASE_FIXTURE(ExportedProject,
@@ -187,6 +207,41 @@ TEST_CASE_FIXTURE(ExportedProject,
     CHECK(listed()["volume"].text() == "w");
     CHECK(listed()["current_path"].text() == "/old");
     CHECK(reports("volume w: the export for 10.0.0.0/8 has followed its directory"));
+}
+
+TEST_CASE_FIXTURE(ExportedProject, "export directories: a file may keep a volume's former name") {
+    const auto for_volume = [](const std::string& volume, const std::string& clients) {
+        return metad::ExportRule{clients, "/", false, wire::Squash::nobody, volume};
+    };
+    const metad::ExportRule written = for_volume("v", "10.0.0.0/8"), other = {"192.168.0.0/16"};
+    REQUIRE(order({"POST", "/volumes", {{"name", "v"}}}).is_ok());
+    run_for(15 * kSecond);
+    export_by_files({written});
+    run_for(10 * kSecond);
+    ClientOptions in_volume;
+    in_volume.volume = "v";
+    const auto client = mount(key, in_volume);
+    const uint64_t session = client->vfs->status().session;
+    REQUIRE(order({"POST", "/volumes/v/rename", {{"to", "w"}}}).is_ok());
+    run_for(10 * kSecond);
+    SUBCASE("its rule keeps the volume until a reset") {
+        export_by_files({written, other});
+        CHECK(listed()["volume"].text() == "w");
+        CHECK(reports("CONFIG_DIFFERS"));
+        CHECK(order({"POST", "/exports/reset"}).status == 409);
+    }
+    SUBCASE("a corrected rule frees the name") {
+        export_by_files({written, for_volume("w", "10.0.0.0/8")});
+        CHECK(listed()["volume"].text() == "v");
+    }
+    SUBCASE("the mounts of a changed rule wait") {
+        export_by_files({for_volume("v", "10.0.0.0/9")});
+        CHECK(create_in(*client, kRootInode) == Errc::timeout);
+        CHECK(reports("volume w: no export rule admits a running mount"));
+        export_by_files({for_volume("w", "10.0.0.0/9")});
+    }
+    CHECK(create_in(*client, kRootInode) == Errc::ok);
+    CHECK(client->vfs->status().session == session);
 }
 
 TEST_CASE_FIXTURE(ExportedProject,
