@@ -149,6 +149,14 @@ Status wait_until_it_listens(const DevDaemon& daemon, Nanos deadline) {
     }
 }
 
+// A metad also listens while it waits for its disk.
+Status check_not_waiting(const Place& place, const DevDaemon& metad) {
+    const std::string address = "127.0.0.1:" + std::to_string(metad.port);
+    const ApiAnswer answer =
+        AdminClient({address}, admin_key(place.dir, place.shape)).ask(address, {"GET", "/health"});
+    return answer.json["waits_for"].is_null() ? Status() : Status(Errc::again, answer.error_text());
+}
+
 struct Health {
     bool all_online = false;  // every chunkd
     bool whole = false;       // and no copy and no vote is lacking
@@ -447,20 +455,21 @@ int dev_status(const DevOptions& options) {
 }
 
 // The daemon that the user named; `act` says what to do with it.
-int with_daemon(const DevOptions& options, int (*act)(const DevDaemon&)) {
+int with_daemon(const DevOptions& options, int (*act)(const Place&, const DevDaemon&)) {
     auto place = find_place(options);
     if (!place) return trouble(place.status());
     std::string names;
     for (const DevDaemon& daemon : with_gateway(*place)) {
         const NodeId node = parse_node_name(options.name);
-        if (node ? daemon.node == node.value : daemon.name == options.name) return act(daemon);
+        if (node ? daemon.node == node.value : daemon.name == options.name)
+            return act(*place, daemon);
         names += " " + daemon.name;
     }
     return trouble(Status(Errc::inval, "no daemon '" + options.name + "'; known:" + names));
 }
 
 int dev_start(const DevOptions& options) {
-    return with_daemon(options, [](const DevDaemon& daemon) {
+    return with_daemon(options, [](const Place& place, const DevDaemon& daemon) {
         if (const pid_t pid = pid_of(daemon); pid != 0) {
             std::printf(
                 "%s is already running (pid %d)\n", daemon.name.c_str(), static_cast<int>(pid));
@@ -468,12 +477,13 @@ int dev_start(const DevOptions& options) {
         }
         Status status = spawn_daemon(daemon);
         if (status.is_ok()) status = wait_until_it_listens(daemon, time_now() + kStartPatience);
+        if (status.is_ok() && daemon.role == "metad") status = check_not_waiting(place, daemon);
         return status.is_ok() ? 0 : trouble(status);
     });
 }
 
 int dev_stop(const DevOptions& options) {
-    return with_daemon(options, [](const DevDaemon& daemon) {
+    return with_daemon(options, [](const Place&, const DevDaemon& daemon) {
         return stop_daemons({daemon}, daemon.role) ? 0 : kTrouble;
     });
 }

@@ -76,8 +76,8 @@ Status HistoryFile::check(StateMachine& state) const {
     if (!found_ || state.is_adopting()) return {};  // a restore is deliberate
     const auto wait = [&](std::string_view what) {
         return Status(Errc::again,
-                      fmt::format("waiting: {} {}. Is its disk mounted? If the directory is the "
-                                  "right one, delete {}",
+                      fmt::format("{} {}. Is its disk mounted? If the directory is the right one, "
+                                  "delete {}",
                                   config_.data_dir,
                                   what,
                                   config_.history_file));
@@ -105,7 +105,16 @@ Status HistoryFile::mark_key() {
 }
 
 void HistoryFile::record(consensus::Uuid group, uint64_t generation) {
-    if (std::exchange(recorded_, {group, generation}) == std::pair(group, generation)) return;
+    if (std::exchange(recorded_, {group, generation}) != std::pair(group, generation)) write();
+}
+
+const std::string& HistoryFile::retry() {
+    if (!trouble_.empty()) write();
+    return trouble_;
+}
+
+void HistoryFile::write() {
+    const auto [group, generation] = recorded_;
     const std::string& path = config_.history_file;
     std::string text = fmt::format("{}\ngeneration {}\n", group.to_string(), generation);
     std::string disk = config_.data_dir;
@@ -114,15 +123,17 @@ void HistoryFile::record(consensus::Uuid group, uint64_t generation) {
     if (disk != parent_dir(disk)) text += "disk " + disk + "\n";
     const Status status =
         path.empty() || text == text_ ? Status() : replace_file(fs_, path, as_view(text));
+    const Status marked = mark_key();
+    const bool is_retry = !trouble_.empty();
+    trouble_ = status.is_ok() ? "" : fmt::format("cannot write {}: {}", path, status.to_string());
+    if (is_retry) return;
     if (!status.is_ok()) {
         LFS_LOG(warn,
-                "cannot write {}, which keeps this metad from creating a new cluster when its disk "
-                "is not mounted: {}. Set history_file to a writable path on another disk",
-                path,
-                status.text());
+                "{}. This file keeps the metad from creating a new cluster when its disk is not "
+                "mounted: set history_file to a writable path on another disk",
+                trouble_);
     }
-    if (const Status marked = mark_key(); !marked.is_ok())
-        LFS_LOG(warn, "cannot create {}: {}", key_mark(), marked.text());
+    if (!marked.is_ok()) LFS_LOG(warn, "cannot create {}: {}", key_mark(), marked.text());
 }
 
 }  // namespace lumeofs::metad

@@ -33,12 +33,15 @@ public:
     // again: it holds other metadata than recorded, so the right disk may yet be mounted.
     Status check(StateMachine& state) const;
     consensus::Uuid known() const { return known_; }  // 0: this is the first start
-    // Cheap when repeated. A failure is logged: the configuration's directory may be read-only.
+    // Cheap when repeated. It may fail: the configuration's directory may be read-only.
     void record(consensus::Uuid group, uint64_t generation);
+    // Repeats a failed record(). Returns why it still fails, or "".
+    const std::string& retry();
 
 private:
     std::string key_mark() const;  // "": there is no key
     Status mark_key();
+    void write();
     bool is_mount_point(const std::string& dir) const;
 
     FileSystem& fs_;
@@ -47,6 +50,7 @@ private:
     consensus::Uuid known_;
     consensus::Uuid found_;                          // in the data directory
     std::pair<consensus::Uuid, uint64_t> recorded_;  // in this run
+    std::string trouble_;
 };
 
 }  // namespace lumeofs::metad

@@ -17,7 +17,7 @@
 #include "common/rpc/nng_transport.h"
 #include "metad/namespace/sqlite/db.h"
 #include "metad/replica.h"
-#include "metad/server.h"
+#include "metad/start_notice.h"
 
 using namespace lumeofs;
 
@@ -25,18 +25,6 @@ namespace {
 
 constexpr Nanos kLookAtDiskEvery = kSecond;
 constexpr Nanos kBackupPatience = 2 * kSecond;
-
-// Waits as long as the disk has no room, or is not the right one.
-Status start_when_possible(const std::function<Status()>& start) {
-    for (std::string told;;) {
-        Status status = start();
-        if (status.code() != Errc::nospc && status.code() != Errc::again) return status;
-        if (told != status.text()) LFS_LOG(error, "{}", status.text());
-        told = status.text();
-        tell_service_manager(told);
-        if (!pause_daemon(kLookAtDiskEvery)) return Status(Errc::intr, "told to end");
-    }
-}
 
 Result<Hosts> await_network(const metad::MetadConfig& config) {
     std::vector<std::string> metads;
@@ -81,16 +69,29 @@ Result<std::shared_ptr<auth::ClusterKeys>> open_keys(const AuthConfig& login) {
     return keys;
 }
 
-Status start_server(const metad::MetadEnv& env,
-                    RealLoop& loop,
-                    const metad::MetadConfig& config,
-                    std::unique_ptr<metad::MetadServer>* server) {
+// Waits as long as the disk has no room, or is not the right one.
+Status start_when_possible(const metad::MetadEnv& env,
+                           RealLoop& loop,
+                           const metad::MetadConfig& config,
+                           std::unique_ptr<metad::MetadServer>* server) {
+    metad::StartNotice notice(env, config);
     Status status;
-    loop.run_and_wait([&] {
-        *server = std::make_unique<metad::MetadServer>(env, config);
-        status = (*server)->start();
-        if (!status.is_ok()) server->reset();
-    });
+    for (std::string told;;) {
+        loop.run_and_wait([&] {
+            *server = std::make_unique<metad::MetadServer>(env, config);
+            status = (*server)->start([&notice] { notice.remove(); });
+            if (!status.is_ok()) server->reset();
+        });
+        if (status.code() != Errc::nospc && status.code() != Errc::again) break;
+        if (told != status.text()) LFS_LOG(error, "waiting: {}", status.text());
+        told = status.text();
+        loop.run_and_wait([&] { notice.show(told); });
+        tell_service_manager("waiting: " + told);
+        if (pause_daemon(kLookAtDiskEvery)) continue;
+        status = Status(Errc::intr, "told to end");
+        break;
+    }
+    loop.run_and_wait([&notice] { notice.remove(); });
     if (status.is_ok())
         LFS_LOG(info, "metad {} listens on {}", config.node_id.value, config.listen_address());
     return status;
@@ -135,8 +136,7 @@ int main(int argc, char** argv) {
     metad::MetadEnv env{
         loop, files, transport, system_random(), "", false, fail, end_now, &side, &http, *keys};
     std::unique_ptr<metad::MetadServer> server;
-    const Status started =
-        start_when_possible([&] { return start_server(env, loop, program.config(), &server); });
+    const Status started = start_when_possible(env, loop, program.config(), &server);
     if (!started.is_ok()) {
         loop.stop();
         return started.code() == Errc::intr ? kExitOk : end(started);

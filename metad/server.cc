@@ -160,7 +160,7 @@ Hello MetadServer::own_hello() const {
     return hello;
 }
 
-Status MetadServer::start() {
+Status MetadServer::start(const std::function<void()>& free_port) {
     auto lock = consensus::lock_data_dir(files_, config_.data_dir);
     if (!lock) return explain_unwritable(lock.status());
     lock_ = std::move(*lock);
@@ -190,6 +190,7 @@ Status MetadServer::start() {
         shelter, *lanes_, *first_, std::bind_front(&MetadServer::door, this));
     first_->admin().here().volumes = volumes_.get();
     set_exports(config_.exports);
+    free_port();
     LFS_TRY(listen());
     listen_on_vip();
     note_peers();
@@ -203,6 +204,7 @@ Status MetadServer::start() {
         if (status.is_ok()) status = probe->tick(state().applied().value);
         if (!status.is_ok()) return env_.on_failure(status);
         use_disk();
+        first_->admin().here().history_trouble = history_.retry();
         env_.transport.keep_clients_straight(!service().update_exports().empty());
         for_each_replica([this](Replica& one) { one.checkpoint_if_due(disk_); });
     });

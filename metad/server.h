@@ -68,7 +68,8 @@ public:
     // config: the data directory is foreign, an address cannot be listened on. corrupt: damage.
     // nospc: the disk is full, and this can begin as soon as there is room.
     // again: the directory has another history, and this can begin once the right disk is mounted.
-    Status start();
+    // `free_port` is called before it listens.
+    Status start(const std::function<void()>& free_port = [] {});
     // Before a clean stop at a host shutdown: see common/admin/shutdown_wait.h.
     void await_mounts(Nanos limit, Task done);
     // Before a clean stop: a leader hands over, so that nobody waits for an election.

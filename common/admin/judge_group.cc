@@ -23,7 +23,9 @@ Json judge_group(const std::vector<ApiAnswer>& metads) {
         const Json& own = metad.json;
         const bool has_log = has_metadata(metad);
         if (has_log) age = std::max(age, own["leaderless_seconds"].number());
-        if (!metad.is_ok()) {
+        if (!own["waits_for"].is_null()) {
+            next.push_back({{"text", metad.error_text()}, {"command", Json()}});
+        } else if (!metad.is_ok()) {
             next.push_back(
                 {{"text",
                   "start the metadata server at " + own["address"].text() + " if it is stopped"},

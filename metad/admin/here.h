@@ -51,7 +51,8 @@ struct Here {
     ClusterHistory history{loop, asker, consensus, service.settings().self};  // of group 0
     LocalSettings settings = {};                                              // of group 0
     backup::Keeper* backups = nullptr;
-    OwnVolumes* volumes = nullptr;  // of group 0
+    OwnVolumes* volumes = nullptr;     // of group 0
+    std::string history_trouble = {};  // why history_file cannot be written
 
     uint32_t group() const { return service.settings().group; }
     NodeId self() const { return service.settings().self; }

@@ -106,6 +106,7 @@ DaemonStatus parse_daemon_status(const Json& json) {
     status.stalling = json["stalling"].text();
     status.repaired_blocks = json["repaired_blocks"].number();
     status.backup_trouble = text_unless_null(json["backup"]["trouble"]);
+    status.history_trouble = text_unless_null(json["history_trouble"]);
     status.backup_is_late = json["backup"]["is_late"].flag();
     status.apart_in_generation = number_unless_null(json["apart_in_generation"]);
     status.config = json["config"];

@@ -80,7 +80,7 @@ struct DaemonStatus {
     std::vector<ChunkBlock> first_bad_blocks;
 
     // Of a metad.
-    std::optional<std::string> backup_trouble;
+    std::optional<std::string> backup_trouble, history_trouble;
     bool backup_is_late = false;
     std::optional<uint64_t> apart_in_generation;
     Json config;  // compared key by key with the leader's

@@ -7,6 +7,7 @@
 #include "common/base/words.h"
 #include "metad/admin/health/chunk_problems.h"
 #include "metad/admin/health/chunk_titles.h"
+#include "metad/admin/health/deleted_data.h"
 #include "metad/admin/health/host_problems.h"
 #include "metad/admin/health/quota_states.h"
 #include "metad/admin/health/storage_classes.h"
@@ -261,7 +262,8 @@ bool has_other_history(const Facts& facts, const std::string& metad) {
     return own && *own != facts.generation;
 }
 
-Problem metad_down(const ConsensusStatus::Member& member,
+Problem metad_down(const Facts& facts,
+                   const ConsensusStatus::Member& member,
                    const std::string& place,
                    const std::string& impact) {
     const std::string name = metad_name(member.node);
@@ -269,11 +271,15 @@ Problem metad_down(const ConsensusStatus::Member& member,
                     name,
                     place + "does not respond",
                     {look_at_host(member.address, "metad"),
-                     {"if it runs, its log says what it waits for, such as its disk", ""},
+                     {"if it runs, its log says what it waits for", ""},
                      {"if it is permanently lost", "lumeofs raft remove " + name}},
                     impact};
     problem.age = member.silent_for;
-    if (member.only_sends) {
+    if (const auto why = facts.waiting_metads.find(member.node);
+        why != facts.waiting_metads.end() && !why->second.empty()) {
+        problem.title = place + "is waiting: " + why->second;
+        problem.next = {{"fix this on its host; it then starts by itself", ""}};
+    } else if (member.only_sends) {
         problem.title += ", although its own messages arrive";
         problem.next = {{"open its port in the firewall, and check its address and log", ""}};
     }
@@ -338,7 +344,7 @@ void look_at_metads(const Facts& facts, Problems& found) {
                   {"if the restore was a mistake, see docs/BACKUP.md", ""}},
                  impact});
         } else if (!answers(member)) {
-            found.push_back(metad_down(member, place, impact));
+            found.push_back(metad_down(facts, member, place, impact));
         } else if (!member.learner && member.behind) {
             found.push_back({"METAD_FILLING", name, place + "is behind the leader", {}, impact});
         } else if (member.learner && !member.standby) {
@@ -489,6 +495,7 @@ std::vector<Problem> diagnose(const Facts& facts) {
     diagnose_access(facts, found);
     diagnose_export_directories(facts, found);
     diagnose_quotas(facts, found);
+    diagnose_deleted_data(facts, found);
     diagnose_cluster_time(facts, found);
     diagnose_snapshots(facts, found);
     const auto leader = facts.seen.find(metad_name(facts.group.leader));

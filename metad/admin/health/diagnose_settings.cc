@@ -63,6 +63,15 @@ void diagnose_setting(const Facts& facts, const SettingSpec& spec, std::vector<P
 
 void diagnose_settings(const Facts& facts, std::vector<Problem>& found) {
     for (const SettingSpec& spec : setting::kAll) diagnose_setting(facts, spec, found);
+    for (const auto& [name, seen] : facts.seen) {
+        if (!seen.fresh || !seen.status.history_trouble) continue;
+        found.push_back(
+            {"CONFIG_IGNORED",
+             name,
+             name + " " + *seen.status.history_trouble,
+             {{"make it writable, or set history_file to a path off the metadata disk", ""}},
+             "if it starts before its disk is mounted, it may create a new, empty cluster"});
+    }
 }
 
 }  // namespace lumeofs::metad

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 
 #include "common/admin/api.h"
 #include "common/wire/messages.h"
@@ -40,6 +41,8 @@ struct ChunkCount {
     uint64_t homeless = 0;           // no further node has room
     std::vector<ChunkId> missing;    // the first without a copy online
     std::map<NodeId, OfNode> nodes;
+    // The holders of chunks that are to have only one replica; nothing: they are not known.
+    std::optional<std::set<NodeId>> sole_holders;
 
     uint64_t with_fewer_than(size_t copies) const {
         uint64_t sum = 0;
@@ -129,6 +132,15 @@ struct FullQuotas {
     std::vector<One> first = {};
 };
 
+// A session that has unlinked files open. A file with several holders counts for each.
+struct DeletedDataHolder {
+    SessionId session;
+    std::string name;  // "web1:/mnt", escaped
+    uint64_t files = 0, bytes = 0;
+    bool is_dormant = false;
+    bool has_full_quota = false;  // some of the files count towards one
+};
+
 // Facts is large on purpose: it has a field for each thing that can be wrong.
 struct Facts {
     uint32_t wanted = 3, least = 2;  // copies
@@ -137,6 +149,7 @@ struct Facts {
     std::map<std::string, Seen> seen;  // by the name of the node
 
     ConsensusStatus group;
+    std::map<NodeId, std::string> waiting_metads;  // why they have not started
     DiskRoom leader_disk;
     Nanos clock_lead = 0;  // of cluster time over the leader's wall clock
     bool group_has_room = true;
@@ -174,6 +187,7 @@ struct Facts {
     WriterFacts writers;
     std::vector<std::string> recovery_directories;  // that contain files
     FullQuotas full_quotas;
+    std::vector<DeletedDataHolder> deleted_data;
     AccessFacts access;
     ExportFacts exports;
 

@@ -40,6 +40,7 @@ HealthMonitor::HealthMonitor(JobContext context,
 void HealthMonitor::tick_survey() {
     if (!is_of_cluster()) return;
     survey();
+    ask_silent_metads();
     measure();
     format_.tick(seen_);
     access_.tick(seen_, last_ ? &last_->facts : nullptr);
@@ -153,6 +154,7 @@ void HealthMonitor::counted(const ChunkCount& count) {
         leader_.pace.forget({});
     Report report{gather_with_volumes(count), {}};
     for (ChunkdFacts& node : report.facts.chunkds) node.missing = roll_call_.is_missing(node.id);
+    report.facts.waiting_metads = waiting_metads_;
     find_stuck_moves(report.facts);
     report.facts.newer = gather_newer(jobs_.review, leader_.state);
     if (const Review::Unknown unknown = jobs_.review.unknown(); jobs_.review.is_done()) {
@@ -161,6 +163,7 @@ void HealthMonitor::counted(const ChunkCount& count) {
     }
     report.facts.writers = jobs_.writers.facts();
     report.facts.writers.incomplete = jobs_.incomplete.facts();
+    report.facts.deleted_data = deleted_data_.gather();
     jobs_.rollbacks.add_trouble(&report.facts.snapshots);
     jobs_.schedules.add_trouble(&report.facts.snapshots);
     if (is_of_cluster()) report.facts.access = access_.gather(report.facts);
@@ -221,6 +224,20 @@ std::vector<Daemon> HealthMonitor::daemons() const {
         if (leader_.nodes.usable(row.id)) all.push_back({chunkd_name(row.id), row.address});
     }
     return all;
+}
+
+// One that waits to start says why (metad/start_notice.h).
+void HealthMonitor::ask_silent_metads() {
+    for (const auto& member : leader_.consensus.status().members) {
+        if (answers(member)) {
+            waiting_metads_.erase(member.node);
+            continue;
+        }
+        const auto answered = [this, node = member.node](const ApiAnswer& answer) {
+            waiting_metads_[node] = answer.json["waits_for"].text();
+        };
+        context_.asker.ask(member.address, {"GET", "/health"}, kBeat, leader_.guarded(answered));
+    }
 }
 
 // Figures that only people want are asked for, so that heartbeats stay small.

@@ -10,6 +10,7 @@
 
 #include "metad/admin/health/access_watch.h"
 #include "metad/admin/health/chunk_census.h"
+#include "metad/admin/health/deleted_data.h"
 #include "metad/admin/health/diagnose.h"
 #include "metad/admin/health/export_watch.h"
 #include "metad/admin/health/file_finder.h"
@@ -58,6 +59,7 @@ private:
     bool is_of_cluster() const { return leader_.settings.group == 0; }
     bool may_hear_more() const;
     void survey();
+    void ask_silent_metads();
     void measure();
     void counted(const ChunkCount& count);
     Facts gather_with_volumes(ChunkCount count);
@@ -75,10 +77,12 @@ private:
     RollCall roll_call_{context_};
     ChunkCensus census_;
     DamagedFiles damaged_{leader_};
+    DeletedDataWatch deleted_data_{leader_};
     std::vector<std::function<void(const Report&)>> waiting_;
     std::optional<Report> last_;
     std::map<std::string, Seen> seen_;
     std::map<std::string, Nanos> asked_at_;
+    std::map<NodeId, std::string> waiting_metads_;
     std::map<Name, Known> known_;
     std::map<NodeId, std::pair<uint64_t, Nanos>> moved_;  // how far, and when; node 0: rebalance
     Nanos repair_due_since_;

@@ -219,6 +219,7 @@ void own_status(Here& here, const ApiRequest&, const ApiDone& done) {
                       {"io_latency_ms", as_ms(syncs.quantile(0.99))},
                       {"backup", own_backups(here)},
                       {"apart_in_generation", is_apart ? here.state.cluster().generation : Json()},
+                      {"history_trouble", Json::unless_empty(here.history_trouble)},
                       {"config", here.config},
                       {"exports", export_file_json(here.service, here.consensus.status())},
                       {"settings", own_settings(here)},

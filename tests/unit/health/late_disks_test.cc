@@ -78,6 +78,23 @@ TEST_CASE("one record of any content keeps all peers from founding, until it is 
     CHECK_FALSE(site.has_leader_soon());
 }
 
+TEST_CASE("a record that cannot be written is reported, and written as soon as possible") {
+    LateSite site(1);
+    site.kill_metads();
+    site.disk(0).lose_file(kHistoryFile);
+    site.disk(0).inject({sim::DiskOp::create, "/etc/", Errc::rofs});
+    site.start_metad(0);
+    REQUIRE(site.has_leader_soon());
+    REQUIRE(site.eventually([&] { return site.reports("cannot write /etc/metad.json.history"); }));
+    CHECK(site.eventually([&] { return site.status()["stable"].flag(); }));
+    site.disk(0).clear_faults();
+    CHECK(site.eventually([&] { return site.status()["health"].text() == "healthy"; }));
+    site.kill_metads();
+    site.disk(0).lose_tree("/data");
+    site.start_metad(0);
+    CHECK_FALSE(site.has_leader_soon());
+}
+
 TEST_CASE("a metad with a record is readmitted on a new disk") {
     LateSite site(3);
     site.empty_metad(0);
@@ -102,6 +119,26 @@ TEST_CASE("a backup disk that is mounted late gets a full backup") {
     REQUIRE(site.order({"PUT", "/cluster/config/trash_days", {{"value", 1}}}).is_ok());
     CHECK(site.run_until(has_full, 2 * kMinute));
     CHECK_FALSE(site.has_file(0, ".lfslog"));
+}
+
+TEST_CASE("each change of the cluster key causes one extra backup") {
+    Site site(1, 3, 0, true);
+    std::set<std::string> backups;
+    const auto count_after_a_while = [&] {
+        site.run_for(30 * kSecond);
+        for (const std::string& file : site.servers().metad(0).disk->files(".lfsbackup"))
+            backups.insert(file);
+        return backups.size();
+    };
+    REQUIRE(site.order({"DELETE", "/tokens/admin"}).is_ok());  // nobody would renew it
+    const Json schedule = {{"to", "/backups"}, {"daily", "02:00"}};
+    REQUIRE(site.order({"PUT", "/backup/schedule", schedule}).is_ok());
+    REQUIRE(count_after_a_while() == 1);
+    REQUIRE(site.order({"POST", "/keys/rotate"}).is_ok());
+    CHECK(count_after_a_while() == 2);
+    REQUIRE(site.order({"POST", "/keys/retire"}).error_text() == "");
+    CHECK(count_after_a_while() == 3);
+    CHECK(count_after_a_while() == 3);
 }
 
 }  // namespace
