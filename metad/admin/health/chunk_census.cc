@@ -11,6 +11,7 @@ namespace {
 constexpr uint32_t kCountedPerTask = 400;   // three rows each, with their lengths
 constexpr Nanos kPause = 3 * kMillisecond;  // about as long as a page takes: others have work too
 constexpr size_t kMissingNamed = 50;
+constexpr uint64_t kSearchedChunksMax = 10'000;  // no index has the chunks with one replica
 
 }  // namespace
 
@@ -50,6 +51,7 @@ void ChunkCensus::begin() {
     node_ = watched_.empty() ? NodeId{} : watched_.begin()->first;
     members_ = 1;
     shards_ = false;
+    sole_holders_.clear();
     scan_.restart();
     next_.stop();
     count_page();
@@ -70,6 +72,7 @@ void ChunkCensus::count_page() {
             ++members_;
         }
     }
+    if (!find_sole_holders()) return next_.start(kPause, [this] { count_page(); });
     count_.whole = true;
     last_ = count_;
     ended_ = leader_.loop.now();
@@ -93,6 +96,20 @@ uint32_t ChunkCensus::count_stripes(uint32_t most) {
     }
     scan_.advance(page);
     return static_cast<uint32_t>(page.rows.size());
+}
+
+bool ChunkCensus::find_sole_holders() {
+    if (planner_.fewest_copies() > 1 || leader_.state.totals().chunks > kSearchedChunksMax)
+        return true;
+    const auto page = scan_.all(leader_.state, kCountedPerTask);
+    for (const ChunkRow& row : page.rows) {
+        if (row.copies_wanted() > 1) continue;
+        sole_holders_.insert(row.holders().begin(), row.holders().end());
+        if (row.joiner) sole_holders_.insert(row.joiner);
+    }
+    scan_.advance(page);
+    if (page.ends_pass) count_.sole_holders = sole_holders_;
+    return page.ends_pass;
 }
 
 bool ChunkCensus::is_away(NodeId node) const {

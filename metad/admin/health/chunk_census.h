@@ -2,9 +2,10 @@
 // ChunkCensus: what it means for the chunks that chunkds are away or leaving.
 //
 // It reads the chunks of those nodes, and the chunks with too few members: all others are whole.
-// With all nodes well there is nothing to read. It counts a page a task, so that the leader's other
-// duties go on between. A count serves until a node goes or comes, or for some times as long as it
-// took. After a second the answer is the count before, or a part of the new one.
+// With all nodes well there is nothing to read, except that a small table is searched for chunks
+// with the policy replica:1. It counts a page a task, so that the leader's other duties go on
+// between. A count serves until a node goes or comes, or for some times as long as it took.
+// After a second the answer is the count before, or a part of the new one.
 // single-thread: the metad loop.
 #pragma once
 
@@ -39,6 +40,7 @@ private:
     void count_page();
     uint32_t count_copies(uint32_t most);
     uint32_t count_stripes(uint32_t most);
+    bool find_sole_holders();  // false: it needs another task
     void count(const ChunkRow& row);
     void count_short(const ChunkRow& row, size_t online);
     bool is_away(NodeId node) const;
@@ -54,11 +56,13 @@ private:
     std::vector<NodeId> roomy_;
     std::optional<ChunkCount> last_;  // whole, and about the same nodes
     Nanos begun_ = 0, ended_ = 0;
-    // The count that runs: the chunks of each watched node, then those with 1, 2 … members.
+    // The count that runs: the chunks of each watched node, then those with 1, 2 … members,
+    // then all.
     ChunkCount count_;
     NodeId node_;
     bool shards_ = false;  // of that node, after its copies
     uint32_t members_ = 0;
+    std::set<NodeId> sole_holders_;
     ChunkScan scan_;
 };
 

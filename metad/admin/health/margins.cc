@@ -28,10 +28,18 @@ int beyond_majority(const Facts& facts, NodeId without) {
     return ready - (voters / 2 + 1);
 }
 
-// That any chunk is to have, in any volume. An older leader gives only a lower bound.
-size_t fewest_copies(const Facts& facts) {
-    size_t fewest = facts.fewest_by_policy;
+// That any chunk of the node may be meant to have, in any volume. An older leader gives only a
+// lower bound.
+size_t fewest_copies(const Facts& facts, NodeId node) {
+    const auto& own = facts.count.sole_holders;
+    size_t fewest = std::max<size_t>(facts.fewest_by_policy, own && !own->contains(node) ? 2 : 0);
     for (const VolumeFacts& one : facts.volumes) {
+        const Json holders = one.share["sole_holders"];
+        if (!holders.is_null() &&
+            std::ranges::count(holders.items(), node.value, &Json::number) == 0) {
+            fewest = std::min<size_t>(fewest, 2);
+            continue;
+        }
         const Json stated = one.share["fewest_copies"];
         const size_t bound = std::max<size_t>(one.share["spare_chunkds"].number() + 1, facts.least);
         fewest = std::min<size_t>(fewest, stated.is_null() ? bound : stated.number());
@@ -44,7 +52,7 @@ size_t fewest_copies(const Facts& facts) {
 // does: both need min_write_replicas servers with free space.
 std::string why_whole_chunks_need(const Facts& facts, const ChunkdFacts& node) {
     const bool has_uncounted = node.chunks > 0 && !node.migration;
-    const size_t fewest = fewest_copies(facts);
+    const size_t fewest = fewest_copies(facts, node.id);
     if (has_uncounted && facts.wanted <= facts.least) {
         return "there is no spare replica, because min_write_replicas equals default_replicas: put "
                "the server into maintenance first";

@@ -30,7 +30,9 @@ ApiRequest bare(const ApiRequest& request) {
 
 Json counts_of(const Report& report) {
     const Facts& facts = report.facts;
-    std::vector<Json> nodes, problems;
+    std::vector<Json> nodes, problems, sole_holders;
+    for (const NodeId node : facts.count.sole_holders.value_or(std::set<NodeId>()))
+        sole_holders.emplace_back(node.value);
     for (const auto& [id, of] : facts.count.nodes) {
         nodes.push_back({{"node", id.value},
                          {"held", of.held},
@@ -60,6 +62,7 @@ Json counts_of(const Report& report) {
             {"doubted", facts.doubted_chunks},
             {"spare_chunkds", spare_chunkds(facts)},
             {"fewest_copies", facts.fewest_by_policy},
+            {"sole_holders", facts.count.sole_holders ? Json(sole_holders) : Json()},
             {"exports", export_places_json(facts.exports)},
             {"problems", problems}};
 }

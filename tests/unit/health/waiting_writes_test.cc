@@ -138,6 +138,23 @@ TEST_CASE(
     CHECK(!site.may_stop(site.name(members[1])));
 }
 
+TEST_CASE("waiting writes: a reader's report of a missing replica starts no repair") {
+    PolicySite site(4);
+    site.write_log("replica:2");
+    const std::vector<uint64_t> members = site.members();
+    const auto reader = site.mount();
+    site.kill_chunkd(site.index_of(members[0]));
+    const Nanos grace_lasts_until = site.now() + kShorterThanAnyGrace;
+    site.traffic.undecided = true;  // the other member does not answer in place of the primary
+    const HandleId handle = reader->open(site.log, 0)->handle;
+    const uint64_t requests = site.traffic.session_requests;
+    CHECK((*reader->read(handle, 0, kLogBytes) == site.contents));
+    REQUIRE(site.traffic.session_requests > requests);
+    REQUIRE(site.now() < grace_lasts_until);
+    site.run_for(grace_lasts_until - site.now());
+    CHECK(std::ranges::is_permutation(site.members(), members));
+}
+
 TEST_CASE("waiting writes: can-stop refuses if no server has the space for a repair") {
     PolicySite site(3);
     site.write_log("replica:2");
@@ -168,6 +185,12 @@ TEST_CASE(
             holder = site.chunkd_id(i);
     }
     REQUIRE(holder != 0);
+    site.mount(volume == "v1" ? "default" : "v1")->written("on all servers", site.contents);
+    site.run_for(15 * kSecond);
+    for (size_t i = 0; i < 3; ++i) {
+        REQUIRE(site.get("/nodes/" + site.name(site.chunkd_id(i)))["chunks"].number() > 0);
+        CHECK(site.may_stop(site.name(site.chunkd_id(i))) == (site.chunkd_id(i) != holder));
+    }
     REQUIRE(site.refusal(holder).find("replica:1") != std::string::npos);
     REQUIRE(site.order({"POST", "/nodes/" + site.name(holder) + "/maintenance"}).is_ok());
     site.stop_when_allowed(holder);
