@@ -122,6 +122,8 @@ public:
     // The log index of the last ApplyTake of the file or directory, or of its creation.
     std::optional<uint64_t> taken(InodeId ino);
     LastChange last_change(InodeId ino);
+    // False proves nothing (tables/attribute_changes.h).
+    bool saw_foreign_change(InodeId ino, std::string_view xattr, SessionId own, uint64_t seen);
     bool is_lost_writer(SessionId session);  // tables/lost_writer_table.h
     // The session that may have written beyond the committed size.
     std::optional<GrowerRow> grower(InodeId ino);
@@ -167,7 +169,8 @@ public:
     std::map<SessionId, uint32_t> quota_loans(InodeId account);
     bool saw_forfeited_loan();  // since this metad has opened its database
     bool has_owner_quotas();
-    bool counts_towards_quota(InodeId orphan);
+    std::vector<InodeId> quotas_charged_with(InodeId orphan);  // their accounts
+    bool has_outdated_charge(InodeId orphan);                  // see orphans.h
     Accounting accounting();
     // Those with usage or a quota, ascending; kBeforeOwners begins. Some may have neither any more.
     std::vector<InodeId> owner_accounts(InodeId after, uint32_t limit, bool only_limited);

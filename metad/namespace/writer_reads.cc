@@ -11,6 +11,13 @@ LastChange FileReads::last_change(InodeId ino) {
     return row ? row->last_change : LastChange();
 }
 
+bool FileReads::saw_foreign_change(InodeId ino,
+                                   std::string_view xattr,
+                                   SessionId own,
+                                   uint64_t seen) {
+    return tables().inodes.attribute_changes().has_foreign(ino, xattr, own, seen);
+}
+
 bool FileReads::is_lost_writer(SessionId session) {
     return LostWriterTable(tables().late).contains(session);
 }

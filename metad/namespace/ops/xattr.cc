@@ -64,6 +64,7 @@ Reply change_xattr(OpContext& ctx,
     put_xattr(ctx, row, name, value);
     touch(row, ctx.now_ns);
     ctx.t.inodes.update(row);
+    ctx.t.inodes.note_attribute_change(row, name);
     return reply_attr(row);
 }
 

@@ -145,6 +145,8 @@ void InodeTable::update(const InodeRow& row) {
     LastChange last;
     if (const std::optional<InodeRow> before = load_any(row.ino)) {
         before_change(*before, &row);
+        if (row.mode != before->mode || row.uid != before->uid || row.gid != before->gid)
+            note_attribute_change(row, "");
         if (row.version >= before->version) last = before->last_change;
         if (row.version > before->version)
             last = last.followed_by(changer_.value_or(last.session), row.version - before->version);
@@ -152,6 +154,10 @@ void InodeTable::update(const InodeRow& row) {
     const InodeRow stored = as_stored(row, history_.stamp(), last);
     write_inode(update_, stored);
     if (InodeRow* recent = recent_.find({row.ino.value})) *recent = stored;
+}
+
+void InodeTable::note_attribute_change(const InodeRow& row, std::string_view xattr) {
+    if (changer_) attribute_changes_.add(row.ino, xattr, *changer_, row.version);
 }
 
 void InodeTable::set_atime(InodeId ino, FileTime atime) {

@@ -11,6 +11,7 @@
 #include "common/base/file_time.h"
 #include "common/base/inode_flags.h"
 #include "metad/namespace/sqlite/db.h"
+#include "metad/namespace/tables/attribute_changes.h"
 #include "metad/namespace/tables/last_change.h"
 #include "metad/namespace/tables/recent_rows.h"
 #include "metad/namespace/tables/rows.h"
@@ -85,6 +86,9 @@ public:
     void set_changer(std::optional<SessionId> session) { changer_ = session; }
     void insert(const InodeRow& row);
     void update(const InodeRow& row);
+    // `row` is as the change leaves it. update() notes changes of the mode, owner and group itself.
+    void note_attribute_change(const InodeRow& row, std::string_view xattr);
+    const AttributeChanges& attribute_changes() const { return attribute_changes_; }
     void set_atime(InodeId ino, FileTime atime);
     void take(InodeId ino, uint64_t index);
     void remove(InodeId ino);
@@ -101,6 +105,7 @@ private:
     XattrTable& xattrs_;
     uint64_t shape_ = 0;
     std::optional<SessionId> changer_;
+    AttributeChanges attribute_changes_;
     Statement select_;
     Statement insert_;
     Statement update_;

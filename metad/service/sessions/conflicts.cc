@@ -4,13 +4,18 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <memory>
+#include <optional>
+#include <string_view>
 #include <utility>
 
+#include "common/base/acl.h"
 #include "common/base/inode_flags.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
 #include "metad/namespace/records/sessions.h"
+#include "metad/namespace/records/write_fence.h"
 #include "metad/service/sessions/export_guard.h"
 
 namespace lumeofs::metad {
@@ -21,25 +26,129 @@ namespace {
 constexpr Nanos kOwnChangeMargin = kSecond;
 constexpr size_t kMarkedPerCommand = 100;
 
-bool has_foreign_change(const Leader& leader,
-                        SessionId session,
-                        const wire::AttrT& attr,
-                        const wire::BatchT& batch) {
-    const auto seen = std::ranges::find(batch.seen, attr.ino, &wire::InodeVersion::ino);
-    if (seen == batch.seen.end() || !leader.format().has(Feature::last_changes) ||
-        planted_bug("metad.replay_trusts_ctime"))
-        return attr.ctime_ns - kOwnChangeMargin > batch.ops.front()->time_ns;
-    const LastChange last = leader.state.last_change(InodeId{attr.ino});
-    return last.has_foreign_change(session, seen->version(), attr.version);
+// The parts of an inode that an operation overwrites or depends on.
+struct Concerns {
+    bool everything = false;
+    bool contents = false;
+    bool mtime = false;
+    bool permissions = false;  // mode, owner, group and ACLs: each gives the others their meaning
+    std::string_view xattr = {};
+
+    bool is_empty() const {
+        return !everything && !contents && !mtime && !permissions && xattr.empty();
+    }
+};
+
+Concerns concerns_of(const wire::LoggedOpT& logged, const wire::AttrT& attr) {
+    const wire::MutationOpUnion& op = logged.op;
+    if (wire::changes_acl(op)) return {.permissions = true};
+    if (const auto* xattr = op.AsSetXattr()) return {.xattr = xattr->name};
+    if (const auto* xattr = op.AsRemoveXattr()) return {.xattr = xattr->name};
+    // The entries of a directory are compared by name, and its times protect nothing.
+    const bool is_file = !S_ISDIR(attr.mode);
+    if (const auto* set = op.AsSetAttr()) {
+        using Bits = wire::SetAttrBits;
+        const auto sets = [set](Bits any) {
+            return (set->valid & static_cast<uint32_t>(any)) != 0;
+        };
+        const bool sets_id = sets(Bits::mode) && (set->mode & (S_ISUID | S_ISGID)) != 0;
+        const bool sets_mtime = is_file && sets(Bits::mtime | Bits::mtime_now);
+        return {.contents = sets_mtime || (is_file && sets_id),
+                .mtime = sets_mtime,
+                .permissions =
+                    sets(Bits::mode | Bits::uid | Bits::gid) || (is_file && sets(Bits::kill_suid))};
+    }
+    if (op.AsLink() || (op.AsRename() && attr.ino == logged.subject)) return {.contents = is_file};
+    return {.everything = is_file};  // it is written, removed or replaced
 }
 
-bool could_undo_change(const wire::AttrT& attr, const wire::LoggedOpT& logged) {
-    if (!S_ISDIR(attr.mode) || logged.op.AsSetXattr() || logged.op.AsRemoveXattr()) return true;
-    // The entries of a directory are compared by name, and its times protect nothing.
-    using Bits = wire::SetAttrBits;
-    const auto* set = logged.op.AsSetAttr();
-    return set && (set->valid & static_cast<uint32_t>(Bits::mode | Bits::uid | Bits::gid)) != 0;
-}
+// Compares one inode of a replayed operation with what the operation's client knew of it.
+class ReplayedInode {
+public:
+    ReplayedInode(Leader& leader,
+                  SessionId session,
+                  const wire::BatchT& batch,
+                  const wire::AttrT& now)
+        : leader_(leader), session_(session), batch_(batch), now_(now), ino_{now.ino} {
+        const auto seen = std::ranges::find(batch.seen, now.ino, &wire::InodeVersion::ino);
+        if (seen != batch.seen.end() && leader.format().has(Feature::last_changes) &&
+            !planted_bug("metad.replay_trusts_ctime"))
+            seen_version_ = seen->version();
+    }
+
+    bool has_foreign_change() const {
+        if (!seen_version_) return now_.ctime_ns - kOwnChangeMargin > batch_.ops.front()->time_ns;
+        return leader_.state.last_change(ino_).has_foreign_change(
+            session_, *seen_version_, now_.version);
+    }
+
+    bool differs_in(const Concerns& concerns) const {
+        if (concerns.is_empty()) return false;
+        const wire::AttrT* before = batch_.before.get();
+        if (concerns.everything || !seen_version_ || !before || before->ino != now_.ino)
+            return true;
+        return (concerns.contents && contents_differ(*before)) ||
+               (concerns.mtime && before->mtime != now_.mtime) ||
+               (concerns.permissions && permissions_differ(*before)) ||
+               (!concerns.xattr.empty() && xattr_differs(*before, concerns.xattr));
+    }
+
+private:
+    // A writer that has failed may have written more than it committed.
+    bool contents_differ(const wire::AttrT& before) const {
+        return before.data_version != now_.data_version || before.size != now_.size ||
+               (now_.flags & InodeFlags::kOverwriting) != 0 || may_be_incomplete(leader_, now_);
+    }
+
+    bool permissions_differ(const wire::AttrT& before) const {
+        wire::MetaReplyT shown;  // with the client's ids
+        shown.attr = std::make_unique<wire::AttrT>(now_);
+        ExportGuard(leader_, session_).give_out(&shown);
+        return before.mode != now_.mode || before.uid != shown.attr->uid ||
+               before.gid != shown.attr->gid ||
+               leader_.state.saw_foreign_change(ino_, "", session_, *seen_version_) ||
+               xattr_differs(before, kAclName) || xattr_differs(before, kDefaultAclName) ||
+               xattr_differs(before, kCapabilityName);  // a chown removes it
+    }
+
+    bool xattr_differs(const wire::AttrT& before, std::string_view name) const {
+        if (leader_.state.saw_foreign_change(ino_, name, session_, *seen_version_)) return true;
+        const uint32_t flag = InodeFlags::of_xattr(name);
+        if (flag != 0 && (before.flags & now_.flags & flag) == 0)
+            return ((before.flags | now_.flags) & flag) != 0;
+        const XattrSet known = XattrSet::decode(before.xattrs);
+        const std::optional<View> was = known.find(name);
+        const wire::MetaReplyT current = get_xattr(name);
+        const auto code = static_cast<Errc>(current.errc);
+        // The client does not know all values. A missing one cannot be overwritten.
+        if (!was) return code != Errc::nodata;
+        if (code != Errc::ok) return true;
+        const std::optional<Acl> acl = name == kAclName ? Acl::parse(*was) : std::nullopt;
+        return acl ? acl->with_mode(before.mode).bytes() != current.data
+                   : !std::ranges::equal(*was, current.data);
+    }
+
+    // As the caller, so that a conflict reveals no value that it may not read.
+    wire::MetaReplyT get_xattr(std::string_view name) const {
+        wire::GetXattrT op;
+        op.ino = now_.ino;
+        op.name = name;
+        wire::QueryT query;
+        if (const auto& caller = batch_.ops.front()->caller)
+            query.caller = std::make_unique<wire::CallerT>(*caller);
+        query.op.Set(std::move(op));
+        wire::MetaReplyT reply = leader_.state.query(query);
+        ExportGuard(leader_, session_).give_out_xattr(name, now_.mode, &reply.data);
+        return reply;
+    }
+
+    Leader& leader_;
+    const SessionId session_;
+    const wire::BatchT& batch_;
+    const wire::AttrT& now_;
+    const InodeId ino_;
+    std::optional<uint64_t> seen_version_;  // nothing: timestamps decide
+};
 
 bool would_lose_data(const Leader& leader, const wire::AttrT& source, const wire::AttrT& target) {
     return may_be_incomplete(leader, source) && S_ISREG(target.mode) && target.size > 0 &&
@@ -52,6 +161,7 @@ bool has_unknown_files(const Leader& leader, SessionId session) {
     if (!session || !leader.format().has(Feature::last_changes)) return false;
     const LiveSession* live = leader.sessions.find(session);
     if (live && live->known && live->attached && live->lapse == Lapse::none) return false;
+    if (record::StopConfirmation::exists(leader.records(), session)) return false;
     if (const auto dormant = record::DormantSession::load(leader.records(), session))
         return dormant->phase != record::DormantSession::Phase::asleep_marked;
     if (live && !live->known) return true;
@@ -114,9 +224,12 @@ Status check_replay(Leader& leader, SessionId session, const wire::BatchT& batch
     }
     for (const InodeId ino : leader.state.lease_targets(op)) {
         const auto attr = leader.state.inode(ino);
-        if (attr && could_undo_change(*attr, logged) &&
-            has_foreign_change(leader, session, *attr, batch))
+        if (!attr) continue;
+        const ReplayedInode replayed(leader, session, batch, *attr);
+        if (!replayed.has_foreign_change()) continue;
+        if (replayed.differs_in(concerns_of(logged, *attr)))
             return Status(Errc::conflict, "another client has changed the file");
+        keep_suspicion(leader, {ino});
     }
     return {};
 }

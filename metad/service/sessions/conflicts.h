@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // The leader's checks for changes that a client outage has delayed or interrupted.
 //
-//   R2  A replayed operation never removes, replaces or changes a file that another client has
-//       changed since the operation was acknowledged.
+//   R2  A replayed operation never undoes what another client has changed since the operation was
+//       acknowledged, and never gives a name or a set-ID bit to contents that another has written.
 //   R3  A file that may lack acknowledged data never replaces a file that has data.
 //
 // From format 3 on, both rest on each inode's LastChange. Timestamps decide only for older formats
-// and clients. docs/design/METADATA.md has the argument.
+// and clients. If an inode has a foreign change, R2 compares only what the operation concerns with
+// what its client saw. docs/design/METADATA.md has the argument.
 // single-thread: the metad loop.
 #pragma once
 
