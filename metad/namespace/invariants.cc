@@ -180,9 +180,16 @@ constexpr Rule kLateRules[] = {
     {"I35: inode {} has holders or recorded quotas, but is no orphan",
      "SELECT ino, 0 FROM (SELECT ino FROM orphan_holder UNION SELECT ino FROM orphan_quota)"
      " WHERE ino NOT IN (SELECT ino FROM orphan)"},
-    {"I35: inode {} has the flags {}, which disagree with its holders",
+    {"I35: inode {} has the flags {}, but no holder",
      "SELECT ino, flags FROM inode"
-     " WHERE (flags&0x100000<>0)<>(ino IN (SELECT ino FROM orphan_holder))"},
+     " WHERE flags&0x100000<>0 AND ino NOT IN (SELECT ino FROM orphan_holder)"},
+    {"I22: orphan {} counts towards no quota, although session {} has never been dormant",
+     "SELECT h.ino, h.session FROM orphan_holder h JOIN inode i ON i.ino=h.ino"
+     " JOIN session s ON s.id=h.session WHERE i.flags&0x100000=0 AND s.fence=0"},
+    {"I22: orphan {} of session {} counts towards no quota before format 4",
+     "SELECT h.ino, h.session FROM orphan_holder h JOIN inode i ON i.ino=h.ino"
+     " WHERE i.flags&0x100000=0 AND NOT EXISTS"
+     " (SELECT 1 FROM directive WHERE kind=11 AND amount>=4)"},
     {"I22: inode {} is charged up to {} for a reservation that has ended",
      "SELECT ino, -rdev FROM inode WHERE rdev<0 AND flags&0x100=0"},
     {"I22: session {} has ended, but has a loan of account {}",

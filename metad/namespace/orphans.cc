@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/namespace/orphans.h"
 
+#include <algorithm>
+
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/mirror_state.h"
+#include "metad/namespace/records/sessions.h"
 #include "metad/namespace/replies.h"
 #include "metad/namespace/tables/client_table.h"
 
@@ -17,7 +20,7 @@ void record_holds(Tables& t, InodeRow& row, const std::vector<SessionId>& holder
     for (const RuleRow& rule : t.rules.quotas_over(row.parent))
         t.holds.add_quota_dir(row.ino, level++, rule.ino);
     for (const SessionId session : holders) t.holds.add_holder(row.ino, session);
-    if (!holders.empty()) row.flags |= InodeFlags::kHeld;
+    if (has_active_holder(t, row.ino)) row.flags |= InodeFlags::kHeld;
 }
 
 void store_held(Tables& t, InodeId ino, bool is_held) {
@@ -38,7 +41,14 @@ void change_holds(OpContext& ctx, const std::vector<wire::OrphanHold>& holds, bo
         const SessionId session{hold.session()};
         if (!has_rows_left(ctx) || !t.orphans.contains(ino)) continue;
         begin ? t.holds.add_holder(ino, session) : t.holds.remove_holder(ino, session);
-        store_held(t, ino, begin || !t.holds.holders(ino).empty());
+        store_held(t, ino, has_active_holder(t, ino));
+    }
+}
+
+void recharge(OpContext& ctx, const std::vector<uint64_t>& orphans) {
+    for (const uint64_t ino : orphans) {
+        if (!has_rows_left(ctx)) break;
+        store_held(ctx.t, InodeId{ino}, has_active_holder(ctx.t, InodeId{ino}));
     }
 }
 
@@ -68,10 +78,20 @@ void end_orphan(Tables& t, InodeRow& row) {
     t.orphans.remove(row.ino);
 }
 
+bool has_active_holder(Tables& t, InodeId orphan) {
+    return std::ranges::any_of(t.holds.holders(orphan), [&t](SessionId id) {
+        const auto phase = static_cast<record::DormantSession::Phase>(
+            t.directives.amount(wire::DirectiveKind::dormant, NodeId{id.value}));
+        return !record::DormantSession{id, phase}.is_asleep() ||
+               !t.format().has(Feature::dormant_holders);
+    });
+}
+
 Reply free_orphans(OpContext& ctx, const wire::ApplyFreeOrphansT& op) {
     if (records_holds(ctx.t)) {
         change_holds(ctx, op.opened, true);
         change_holds(ctx, op.closed, false);
+        recharge(ctx, op.recharged);
         ClientTable clients(ctx.t.late);
         for (const wire::OrphanHold& file : op.in_use) clients.add_file(file);
         for (const wire::OrphanHold& file : op.out_of_use) clients.remove_file(file);

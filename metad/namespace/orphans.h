@@ -5,8 +5,12 @@
 //        such a hold only if it knows the session's open files, or the session has ended or
 //        forfeited it (metad/service/sessions/orphan_keeper.h). It frees no orphan that is held.
 //
-// While an orphan is held, it has InodeFlags::kHeld and its bytes count towards quotas (I22).
-// Its directory can be removed, so the directory quotas are recorded when it loses its name.
+// An orphan with an *active* holder has InodeFlags::kHeld; its bytes count towards quotas (I22).
+// From Feature::dormant_holders on, a dormant session is not active: it keeps the data, but blocks
+// nobody's writes. Apply sets the flag from the replicated state whenever the holders change, and
+// when the leader asks because one has become dormant or has returned. A return may exceed a quota.
+//
+// Its directory can be removed, so an orphan's quotas are recorded when it loses its name.
 // single-thread: the metad loop.
 #pragma once
 
@@ -19,5 +23,6 @@ void orphan_unlinked(OpContext& ctx, InodeRow& row);
 void orphan_created(OpContext& ctx, InodeRow& row);
 // It gets a name or is freed. The caller saves `row`, which need not be an orphan.
 void end_orphan(Tables& t, InodeRow& row);
+bool has_active_holder(Tables& t, InodeId orphan);
 
 }  // namespace lumeofs::metad

@@ -2,6 +2,7 @@
 // The part of TreeReads (state_reads.h) that reports on quotas and on the usage of owners.
 #include <algorithm>
 
+#include "metad/namespace/orphans.h"
 #include "metad/namespace/quota_loans.h"
 #include "metad/namespace/quotas.h"
 #include "metad/namespace/state_reads.h"
@@ -42,11 +43,20 @@ std::map<SessionId, uint32_t> TreeReads::quota_loans(InodeId account) {
 
 bool TreeReads::saw_forfeited_loan() { return tables().quota_watch.saw_forfeit; }
 
-bool TreeReads::counts_towards_quota(InodeId orphan) {
+std::vector<InodeId> TreeReads::quotas_charged_with(InodeId orphan) {
     Tables& t = tables();
-    if (!t.rules.has_quotas() && !t.rules.has_owner_quotas()) return false;
+    if (!t.rules.has_quotas() && !t.rules.has_owner_quotas()) return {};
     const std::optional<InodeRow> row = t.inodes.load_any(orphan);
-    return row && TreeTable::while_held(*row) != Sums() && !quotas_of(t, *row).empty();
+    if (!row || TreeTable::while_held(*row) == Sums()) return {};
+    std::vector<InodeId> accounts;
+    for (const RuleRow& rule : quotas_of(t, *row)) accounts.push_back(rule.ino);
+    return accounts;
+}
+
+bool TreeReads::has_outdated_charge(InodeId orphan) {
+    Tables& t = tables();
+    const std::optional<InodeRow> row = t.inodes.load_any(orphan);
+    return row && row->has(InodeFlags::kHeld) != has_active_holder(t, orphan);
 }
 
 void TreeReads::note_growth(InodeId ino, uint64_t bytes, Nanos now) {

@@ -94,8 +94,9 @@ Errc check_quota(OpContext& ctx, InodeId dir, const Sums& more, InodeId from) {
 }
 
 Errc check_growth(OpContext& ctx, const InodeRow& file, uint64_t size, const InodeRow& source) {
-    const bool is_charged = file.nlink != 0 || file.has(InodeFlags::kHeld);
-    if (size <= file.charged_size() || !is_charged) return Errc::ok;
+    if (size <= file.charged_size()) return Errc::ok;
+    // A holder that has just returned can grow its orphan before the charge resumes.
+    if (file.nlink == 0 && ctx.t.holds.holders(file.ino).empty()) return Errc::ok;
     return check_all(ctx,
                      quotas_of(ctx.t, file),
                      {.bytes = size - file.charged_size()},

@@ -9,7 +9,7 @@
 //        that the count has passed. Only root's chown and a forfeited loan pass an inode limit.
 //        No quota refuses what a client has acknowledged: a commit, a logged operation, or a copy
 //        in a recovery directory. From format 3 on, a length includes the space reserved beyond it,
-//        and the bytes of held orphans count too (orphans.h).
+//        and the bytes of orphans with an active holder count too (orphans.h).
 //
 // single-thread: the metad loop.
 #pragma once

@@ -10,6 +10,7 @@ DirectiveTable::DirectiveTable(Db& db)
              "SELECT word FROM directive WHERE kind=?1 AND node BETWEEN ?2 AND ?3 ORDER BY node"),
       has_(db, "SELECT 1 FROM directive WHERE kind=?1 AND node=?2"),
       amount_(db, "SELECT amount FROM directive WHERE kind=?1"),
+      amount_of_node_(db, "SELECT amount FROM directive WHERE kind=?1 AND node=?2 AND word=?3"),
       replace_(db,
                "INSERT INTO directive VALUES(?1,?2,?3,?4,?5,?6) ON CONFLICT(kind, node, word)"
                " DO UPDATE SET since=?4, until=?5, amount=?6"),
@@ -50,6 +51,12 @@ bool DirectiveTable::has(wire::DirectiveKind kind, NodeId node) {
 
 uint64_t DirectiveTable::amount(wire::DirectiveKind kind) {
     Statement::Cursor cursor = amount_.start(static_cast<uint32_t>(kind));
+    return cursor.next() ? cursor.u64(0) : 0;
+}
+
+uint64_t DirectiveTable::amount(wire::DirectiveKind kind, NodeId node) {
+    const std::string no_word;
+    Statement::Cursor cursor = amount_of_node_.start(static_cast<uint32_t>(kind), node, no_word);
     return cursor.next() ? cursor.u64(0) : 0;
 }
 

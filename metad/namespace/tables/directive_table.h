@@ -23,7 +23,8 @@ public:
     std::vector<DirectiveRow> of_kind(wire::DirectiveKind kind);
     std::vector<std::string> words(wire::DirectiveKind kind, NodeId first, NodeId last);
     bool has(wire::DirectiveKind kind, NodeId node);
-    uint64_t amount(wire::DirectiveKind kind);  // of its only row, or 0
+    uint64_t amount(wire::DirectiveKind kind);               // of its only row, or 0
+    uint64_t amount(wire::DirectiveKind kind, NodeId node);  // of the row without a word, or 0
     ClusterFormat format() { return {amount(wire::DirectiveKind::format)}; }
     // When the cluster first had Feature::chunk_families; nullopt before that.
     std::optional<Nanos> families_since();
@@ -38,6 +39,7 @@ private:
     Statement words_;
     Statement has_;
     Statement amount_;
+    Statement amount_of_node_;
     Statement replace_;
     Statement delete_;
     bool settings_changed_ = false;

@@ -18,6 +18,10 @@ bool serves_applications(const SessionRow& row) {
     return row.mount.starts_with('/') || row.mount.starts_with("liblumeofs:");
 }
 
+size_t longest_change(const wire::ApplyFreeOrphansT& command) {
+    return std::max({command.opened.size(), command.closed.size(), command.recharged.size()});
+}
+
 }  // namespace
 
 void OrphanKeeper::add_holds(InodeId ino, std::vector<wire::OrphanHold>* holds) const {
@@ -83,6 +87,9 @@ bool OrphanKeeper::compare_holds(InodeId ino, wire::ApplyFreeOrphansT* command) 
             !std::ranges::binary_search(holders, id))
             command->opened.emplace_back(ino.value, id.value);
     }
+    if (is_held && command->recharged.size() < kOrphansPerCommand &&
+        leader_.state.has_outdated_charge(ino))
+        command->recharged.push_back(ino.value);
     return is_held;
 }
 
@@ -112,16 +119,14 @@ void OrphanKeeper::free_unused() {
     unused_since_.erase(unused_since_.upper_bound(after),
                         is_last ? unused_since_.end() : unused_since_.upper_bound(page.back()));
     unused_since_.merge(unused);
-    if (!command.inodes.empty() || !command.opened.empty() || !command.closed.empty())
-        propose(std::move(command), after);
+    if (!command.inodes.empty() || longest_change(command) != 0) propose(std::move(command), after);
 }
 
 // A client that opens a file while it is being freed waits, and finds it gone.
 void OrphanKeeper::propose(wire::ApplyFreeOrphansT command, InodeId page_after) {
     is_proposing_ = true;
     const std::vector<uint64_t> freed = command.inodes;
-    const bool has_more = !freed.empty() || std::max(command.opened.size(),
-                                                     command.closed.size()) == kOrphansPerCommand;
+    const bool has_more = !freed.empty() || longest_change(command) == kOrphansPerCommand;
     for (const uint64_t ino : freed) leader_.leases.block(InodeId{ino});
     wire::CommandOpUnion op;
     op.Set(std::move(command));
@@ -141,7 +146,7 @@ void OrphanKeeper::propose(wire::ApplyFreeOrphansT command, InodeId page_after) 
 void OrphanKeeper::check_closed(SessionId id, const std::vector<InodeId>& inodes) {
     wire::ApplyFreeOrphansT command;
     for (const InodeId ino : inodes) {
-        if (!leader_.state.counts_towards_quota(ino) || may_have_open(id, ino)) continue;
+        if (leader_.state.quotas_charged_with(ino).empty() || may_have_open(id, ino)) continue;
         command.closed.emplace_back(ino.value, id.value);
         if (command.closed.size() == kOrphansPerCommand) end_holds(std::exchange(command, {}));
     }

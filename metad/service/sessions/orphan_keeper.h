@@ -3,7 +3,8 @@
 // files that have none (I35 in metad/namespace/orphans.h).
 //
 // A file is freed only after a second without openers: a client that has just looked up a name that
-// a rename replaced may be about to open it. Its quotas get the space back at the close.
+// a rename replaced may be about to open it. Its quotas get the space back at the close, or when
+// all its holders are dormant.
 //
 // A session that does not respond gets no hold on a file that it had only cached
 // (open_file_register.h). Such a file is freed once the session is dormant.

@@ -127,6 +127,22 @@ TEST_CASE_FIXTURE(LendingCluster, "quota loans: logged files survive a new leade
     CHECK(fill(a, dir, 5) == 0);
 }
 
+TEST_CASE_FIXTURE(LendingCluster, "quota loans: a dead borrower holds no inodes") {
+    for_each_kind();
+    limit("inodes", "80");
+    const InodeId dir = fresh(a);
+    for (const char* name : {"first", "second"}) {
+        REQUIRE(a.create_in(dir, name).is_ok());
+        REQUIRE(a.unlink(dir, name).is_ok());
+    }
+    REQUIRE(a.logged() > 0);
+    REQUIRE(a.sync_all().is_ok());
+    a.cut_off();
+    cluster.change_leader();
+    cluster.run_for(kSessionTimeout + 5 * kSecond);
+    CHECK(fill(b, top, 99) == 79);
+}
+
 TEST_CASE_FIXTURE(LendingCluster, "quota loans: logged files stay within a limit of bytes") {
     for_each_kind();
     limit("bytes", "100000");
