@@ -3,6 +3,7 @@
 import errno
 import json
 import os
+import select
 import signal
 import subprocess
 from contextlib import contextmanager, suppress
@@ -38,6 +39,14 @@ def children_of(pid):
             if name.endswith(b"(lumeofs-fuse") and int(rest.split()[1]) == pid:
                 children.append(int(path.name))
     return children
+
+
+def kill(pid, how=signal.SIGKILL):
+    """Returns when the process has ended."""
+    process = os.pidfd_open(pid)
+    signal.pidfd_send_signal(process, how)
+    assert select.select([process], [], [], 60)[0]
+    os.close(process)
 
 
 def is_mounted(path):
