@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// StopDrain: revokes all write leases while the cluster is stopped (record::ClusterStop).
+// StopDrain: revokes all write leases while the cluster is stopped (record::ClusterStop), and
+// collects the clients' confirmations (metad/service/sessions/stop_confirmations.h).
 //
-// No leader grants a write lease while the record exists, and a client buffers changes only under
-// one. So once all sessions have attached and no write lease is left, every acknowledged change is
-// durable. That stays true across elections and restarts, until the record is erased.
+// No leader grants a write lease while the record exists, across elections and restarts.
 // single-thread: the metad loop.
 #pragma once
 
@@ -20,7 +19,10 @@ public:
     void tick() override;
 
 private:
+    void forget_ended_sessions();
+
     Leader& leader_;
+    size_t next_checked_ = 0;
     std::set<InodeId> recalled_;  // and not returned yet
 };
 

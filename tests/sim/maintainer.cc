@@ -3,16 +3,36 @@
 
 #include <fmt/format.h>
 
+#include "client/mount.h"
 #include "common/admin/router.h"
 #include "common/base/log.h"
 #include "metad/service/leader/leader.h"
 #include "metad/service/metad_service.h"
+#include "metad/service/sessions/stop_confirmations.h"
 
 namespace lumeofs::sim {
+namespace {
+
+// By the client's counters and its ledger of losses, and not by the Holdings that it confirms.
+std::string lost_with_host(client::Vfs& vfs, const client::ClientStatus& status) {
+    size_t exposures = 0;
+    vfs.parts().losses().visit([&](const client::LossKey& key, const client::LossEntry*) {
+        if (client::is_exposure(key.kind)) ++exposures;
+    });
+    if (status.dirty_bytes + status.changes_logged + status.recovery_pending + exposures == 0)
+        return "";
+    return fmt::format("{} bytes, {} logged changes, {} salvaged files and {} exposures",
+                       status.dirty_bytes,
+                       status.changes_logged,
+                       status.recovery_pending,
+                       exposures);
+}
+
+}  // namespace
 
 void Maintainer::tick() {
     const Nanos now = cluster_.world.now();
-    if (phase_ == Phase::stopped) check_drained();
+    check_confirmations();
     if (now < next_order_at_) return;
     next_order_at_ = now + static_cast<Nanos>(random_.below(kSecond));
     if (phase_ == Phase::running) {
@@ -24,7 +44,7 @@ void Maintainer::tick() {
     order({"POST", "/cluster/stop", {{"enable", phase_ == Phase::stopping}}},
           [this](const Json& answer) {
               const std::string state = answer["state"].text();
-              if (phase_ == Phase::stopping && state == "stopped") phase_ = Phase::stopped;
+              if (phase_ == Phase::stopping && state == "stopped") on_stopped();
               if (phase_ == Phase::starting && state == "running") phase_ = Phase::running;
           });
 }
@@ -47,20 +67,39 @@ void Maintainer::order(const ApiRequest& request,
 
 void Maintainer::begin_stop() {
     phase_ = Phase::stopping;
-    start_at_ = cluster_.world.now() + static_cast<Nanos>(random_.between(1, 10)) * kSecond;
+    start_at_ = cluster_.world.now() + static_cast<Nanos>(random_.between(1, 15)) * kSecond;
 }
 
-void Maintainer::check_drained() {
+// A client whose session had ended is unknown to the stop, and may return with a new one.
+void Maintainer::on_stopped() {
+    phase_ = Phase::stopped;
+    sessions_at_stop_.clear();
+    metad::MetadServer* server = cluster_.leader();
+    const metad::Leader* leader = server ? server->service().leader() : nullptr;
+    for (size_t i = 0; leader != nullptr && i < cluster_.clients(); ++i) {
+        const Process& process = cluster_.client(i);
+        if (!process.loop || !process.started) continue;
+        const auto row = leader->state.session(SessionId{process.vfs->parts().meta().session()});
+        if (row && row->state == metad::SessionState::live) sessions_at_stop_.insert(row->id);
+    }
+}
+
+// A deposed leader may still have a confirmation that its successor has erased.
+void Maintainer::check_confirmations() {
+    metad::MetadServer* server = cluster_.leader();
+    const metad::Leader* leader = server ? server->service().leader() : nullptr;
+    if (leader == nullptr || leader->term.value < term_) return;
     for (size_t i = 0; i < cluster_.clients(); ++i) {
         const Process& process = cluster_.client(i);
         if (!process.loop || !process.started) continue;
-        const client::ClientStatus status = process.vfs->status();
-        if (!status.lease_valid || status.dirty_bytes + status.changes_logged == 0) continue;
-        cluster_.fail(fmt::format(
-            "the cluster is stopped, but {} has {} unwritten bytes and {} logged changes",
-            process.name,
-            status.dirty_bytes,
-            status.changes_logged));
+        const SessionId id{process.vfs->parts().meta().session()};
+        const metad::LiveSession* session = leader->sessions.find(id);
+        const bool has_confirmed = session && metad::has_confirmed_stop(*leader, *session);
+        if (!has_confirmed && !(phase_ == Phase::stopped && sessions_at_stop_.contains(id)))
+            continue;
+        const std::string lost = lost_with_host(*process.vfs, process.vfs->status());
+        if (!lost.empty())
+            cluster_.fail(fmt::format("C1: {} holds {} after a stop", process.name, lost));
     }
 }
 

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Maintainer: the administrator of `--faults maintenance`.
 //
-// It stops and starts the cluster. From the answer "stopped" until the next start, no client with
-// a valid lease has changes that are not durable. It also adds export rules, which makes every
-// client attach again. Each leader must have all rules that were acknowledged (X1).
+// It stops and starts the cluster. A client whose confirmation the leader has accepted would lose
+// nothing with its host (C1). From the answer "stopped" until the next start, that holds for every
+// client with a session. It also adds export rules, which makes every client attach again. Each
+// leader must have all rules that were acknowledged (X1).
 // single-thread: the simulation.
 #pragma once
 
@@ -30,7 +31,8 @@ private:
     // Does nothing while the leader owes an answer, so that no order overtakes another.
     void order(const ApiRequest& request, const std::function<void(const Json&)>& on_success);
     void begin_stop();
-    void check_drained();
+    void on_stopped();
+    void check_confirmations();
     void visit_exports();
 
     Cluster& cluster_;
@@ -40,6 +42,7 @@ private:
     uint64_t term_ = 0;  // of the last order
     bool awaits_answer_ = false;
     bool finishing_ = false;
+    std::set<SessionId> sessions_at_stop_;
     std::set<std::string> networks_;  // of the acknowledged rules
 };
 

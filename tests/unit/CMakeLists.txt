@@ -148,6 +148,8 @@ lumeo_planted(client metad.gate_lets_names_in CASE "snapshot: a file that moves 
 lumeo_planted(client metad.offer_stays CASE "an offer that was not taken*")
 lumeo_planted(client metad.offer_weakens CASE "an offer that was not taken*")
 lumeo_unit(health health MESSAGES LINKS lumeo_client_fixture)
+lumeo_planted(health metad.stop_trusts_no_lease CASE "shutdown: a stop waits for a silent*")
+lumeo_planted(health client.unleased_page_unchecked CASE "shutdown: pages of a writable*")
 lumeo_planted(health volumes.older_disk_votes CASE "a rolled-back disk loses its vote*")
 lumeo_unit(names names MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(names metad.query_revokes metad.covered_is_cached client.log_not_flushed
@@ -173,6 +175,9 @@ lumeo_unit(handover handover MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(handover client.drain_keeps_pages client.drain_keeps_data client.handover_drops_locks
     client.take_back_reuses_numbers client.restart_ignores_writers client.ledger_forgets_locks
     client.ledger_forgets_changes client.restart_trusts_ctime)
+lumeo_planted(handover client.loss_fences_nobody client.fence_binds_all_users client.full_volume_fenced
+    client.marked_file_renamed client.ledger_forgets_fences client.synced_removal_logged
+    FILE "*losses_test.cc")
 lumeo_unit(overload overload MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(overload chunkd.removals_unheard)
 lumeo_unit(space space MESSAGES LINKS lumeo_client_fixture)

@@ -5,18 +5,47 @@
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
 #include "metad/namespace/records/write_fence.h"
+#include "metad/service/sessions/session_service.h"
+#include "metad/service/sessions/stop_confirmations.h"
 
 namespace lumeofs::metad {
 namespace {
 
-constexpr size_t kMountsNamed = 5;  // for each volume
+constexpr size_t kMountsNamed = 20;  // for each volume
 constexpr Nanos kShutdownPollPatience = 2 * kSecond;
 
 // Of all volumes. A volume that does not respond is in both lists.
 struct MountSurvey {
     std::vector<Json> active;     // may still send changes
     std::vector<Json> unflushed;  // keep a stop from being complete
+    std::vector<Json> outdated;   // cannot confirm a stop, and report no buffered data
 };
+
+class MountList {
+public:
+    void add(const std::string& name) {
+        if (++count_ <= kMountsNamed) names_.emplace_back(name);
+    }
+    std::vector<Json> names() const {
+        std::vector<Json> all = names_;
+        if (count_ > kMountsNamed)
+            all.emplace_back(count_text(count_ - kMountsNamed, "other client"));
+        return all;
+    }
+    bool empty() const { return count_ == 0; }
+
+private:
+    std::vector<Json> names_;
+    size_t count_ = 0;
+};
+
+std::string why_unconfirmed(const Leader& leader, const LiveSession& session) {
+    if (!session.peer || leader.loop.now() - session.last_renewed > 3 * kBeat)
+        return fmt::format(
+            "session {0} does not respond; if it is gone for good: lumeofs client evict {0}",
+            session.id.value);
+    return session.stop.holding.empty() ? "has not confirmed yet" : session.stop.holding;
+}
 
 void survey_mounts(Office& at, const std::function<void(const MountSurvey&)>& then) {
     std::vector<Volume> volumes = at.leader.cluster->map().living();
@@ -25,6 +54,8 @@ void survey_mounts(Office& at, const std::function<void(const MountSurvey&)>& th
     const auto awaited = std::make_shared<std::set<std::string>>();
     for (const Volume& volume : volumes) awaited->insert(volume.name);
     const ApiRequest request{"GET", "/login/mounts"};
+    const auto stop = record::ClusterStop::load(at.leader.records());
+    const std::string number = std::to_string(stop ? stop->number : 0);
     for (const Volume& volume : volumes) {
         const ApiDone answered =
             at.leader.guarded([=, name = volume.name](const ApiAnswer& answer) {
@@ -32,8 +63,13 @@ void survey_mounts(Office& at, const std::function<void(const MountSurvey&)>& th
                 for (const Json& one : answer.json["active"].items()) found->active.push_back(one);
                 for (const Json& one : answer.json["unflushed"].items())
                     found->unflushed.push_back(one);
+                for (const Json& one : answer.json["outdated"].items())
+                    found->outdated.push_back(one);
                 if (!answer.is_ok()) found->active.emplace_back("volume " + name);
-                if (!answer.json["stopped"].flag()) found->unflushed.emplace_back("volume " + name);
+                // A volume that is still in the previous stop may yet follow the start.
+                const bool follows = answer.json["stopped"].flag() &&
+                                     (number == "0" || answer.json["number"].text() == number);
+                if (!follows) found->unflushed.emplace_back("volume " + name);
                 if (awaited->empty()) then(*found);
             });
         if (volume.group == 0) {
@@ -82,39 +118,34 @@ void find_why_needed(Office& at,
 
 void list_own_mounts(Office& at, const ApiRequest&, const ApiDone& done) {
     Leader& leader = at.leader;
-    const bool is_stopped = leader.is_stopped();
-    std::set<SessionId> recalled;
-    if (is_stopped) {
-        for (const PendingRecall& recall : leader.leases.pending()) recalled.insert(recall.session);
-    }
-    std::vector<Json> active;
-    for (const auto& [id, session] : leader.sessions) {
-        if (active.size() == kMountsNamed) break;
-        if (session.ending || leader.leases.is_dormant(id)) continue;
-        const bool is_flushed =
-            session.known && session.traffic.unwritten_bytes == 0 && !recalled.contains(id);
-        if (is_stopped && is_flushed) continue;
-        const auto row = leader.state.session(id);
+    const SessionService& service = at.parts.sessions;
+    const auto stop = record::ClusterStop::load(leader.records());
+    MountList active, unflushed, outdated;
+    const auto judge = [&](const LiveSession& session, bool is_dormant) {
+        const bool has_confirmed = stop && has_confirmed_stop(leader, session);
+        if (session.ending || (has_confirmed && session.stop.can_confirm)) return;
+        if (is_dormant && (!stop || service.orphans().processes().has_exited(session.id))) return;
+        const auto row = leader.state.session(session.id);
         // These acknowledge only durable changes, and last as long as the servers.
-        if (!row || row->mount == "lumeofs-http" || row->mount == "lumeofs-mirror") continue;
-        active.emplace_back(excerpt(row->host + ":" + row->mount));
+        if (!row || row->mount == "lumeofs-http" || row->mount == "lumeofs-mirror") return;
+        const std::string name = excerpt(row->host + ":" + row->mount);
+        if (has_confirmed) return outdated.add(name);
+        if (!is_dormant) active.add(name);
+        unflushed.add(name + " (" + why_unconfirmed(leader, session) + ")");
+    };
+    for (const auto& [id, session] : leader.sessions) judge(session, leader.leases.is_dormant(id));
+    for (const auto& [id, session] : service.dormant().parked()) judge(session, true);
+    if (const size_t files = stop ? leader.leases.written().size() : 0; files > 0) {
+        const std::string text = count_text(files, "file") + " being written";
+        if (active.empty()) active.add(text);
+        if (unflushed.empty()) unflushed.add(text);
     }
-    if (is_stopped && active.empty()) {
-        if (const size_t files = leader.leases.written().size(); files > 0)
-            active.emplace_back(count_text(files, "file") + " being written");
-    }
-    std::vector<Json> unflushed = active;
-    if (is_stopped) {
-        // After an election, the leader cannot tell whether an absent client was writing.
-        const WriterFacts writers = at.jobs.writers.facts();
-        for (const auto* clients : {&writers.dormant_writers, &writers.dormant_unknown}) {
-            for (const WriterFacts::Client& client : *clients) {
-                if (unflushed.size() < kMountsNamed)
-                    unflushed.emplace_back(client.name + " (unreachable)");
-            }
-        }
-    }
-    done({200, {{"stopped", is_stopped}, {"active", active}, {"unflushed", unflushed}}});
+    done({200,
+          {{"stopped", stop.has_value()},
+           {"number", std::to_string(stop ? stop->number : 0)},
+           {"active", active.names()},
+           {"unflushed", unflushed.names()},
+           {"outdated", outdated.names()}}});
 }
 
 void show_cluster_stop(Office& at, const ApiRequest&, const ApiDone& done) {
@@ -124,7 +155,8 @@ void show_cluster_stop(Office& at, const ApiRequest&, const ApiDone& done) {
         done({200,
               {{"state", stop ? progress : "running"},
                {"since_at", stop ? Json(date_text(stop->since)) : Json()},
-               {"waiting_for", mounts.unflushed}}});
+               {"waiting_for", mounts.unflushed},
+               {"cannot_confirm", mounts.outdated}}});
     };
     at.leader.is_stopped() ? survey_mounts(at, tell) : tell({});
 }
@@ -142,7 +174,9 @@ void set_cluster_stop(Office& at, const ApiRequest& request, const ApiDone& done
                               "all clients instead",
                               "lumeofs upgrade status"));
     }
-    at.leader.propose(stops ? record::ClusterStop::save() : record::ClusterStop::erase(),
+    const bool is_numbered = at.leader.format().has(Feature::confirmed_stops);
+    const uint64_t number = is_numbered ? at.leader.consensus.status().commit.value : 0;
+    at.leader.propose(stops ? record::ClusterStop::save(number) : record::ClusterStop::erase(),
                       on_success(done, tell));
 }
 

@@ -16,10 +16,27 @@ RecordChange WriteFence::save() { return RecordChange({.kind = Kind::write_fence
 std::optional<ClusterStop> ClusterStop::load(const Records& records) {
     const DirectiveRow* row = find_row(records, Kind::cluster_stop);
     if (row == nullptr) return std::nullopt;
-    return ClusterStop{row->since};
+    return ClusterStop{row->since, row->amount};
 }
 
-RecordChange ClusterStop::save() { return RecordChange({.kind = Kind::cluster_stop}); }
+RecordChange ClusterStop::save(uint64_t number) {
+    return RecordChange({.kind = Kind::cluster_stop, .amount = number});
+}
+
+bool StopConfirmation::exists(const Records& records, SessionId session) {
+    return find_row(records, Kind::stop_confirmed, NodeId{session.value}) != nullptr;
+}
+
+std::vector<StopConfirmation> StopConfirmation::load_all(const Records& records) {
+    std::vector<StopConfirmation> found;
+    for (const DirectiveRow& row : rows_of(records, Kind::stop_confirmed))
+        found.push_back({SessionId{row.node.value}});
+    return found;
+}
+
+RecordChange StopConfirmation::save() const {
+    return RecordChange({.kind = Kind::stop_confirmed, .node = NodeId{session.value}});
+}
 
 bool MirrorApplying::exists(const Records& records) {
     return find_row(records, Kind::mirror) != nullptr;

@@ -200,7 +200,10 @@ bool Leader::is_stopped() const { return record::ClusterStop::load(records()).ha
 
 Status Leader::check_not_stopped(SessionId session, InodeId ino) const {
     if (planted_bug("metad.stopped_grants_leases")) return {};
-    if (!is_stopped() || leases.held(session, ino) == Lease::write) return {};
+    const LiveSession* live = sessions.find(session);
+    const bool has_confirmed =
+        (live && live->stop.is_recording) || record::StopConfirmation::exists(records(), session);
+    if (!(is_stopped() || has_confirmed) || leases.held(session, ino) == Lease::write) return {};
     return {Errc::unavailable, "the cluster is stopped until `lumeofs cluster start`"};
 }
 

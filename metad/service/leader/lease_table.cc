@@ -523,6 +523,14 @@ std::vector<InodeId> LeaseTable::written(InodeId only) const {
     return {from, to};
 }
 
+std::set<SessionId> LeaseTable::writers() const {
+    std::set<SessionId> found;
+    for (const InodeId ino : written_) {
+        for (const auto& [session, holder] : inodes_.at(ino).holders) found.insert(session);
+    }
+    return found;
+}
+
 size_t LeaseTable::inodes_of(SessionId session) const {
     const auto count_in = [session](const auto& sets) {
         const auto own = sets.find(session);

@@ -179,6 +179,7 @@ public:
     bool stranger_may_hold(InodeId ino) const;
     // Inodes whose lease is held in mode write: all, or `only` this one.
     std::vector<InodeId> written(InodeId only = {}) const;
+    std::set<SessionId> writers() const;  // the holders of those
     // Inodes that this session has open (for orphans, status).
     std::vector<InodeId> opened_by(SessionId session) const;
 

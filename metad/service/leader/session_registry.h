@@ -25,6 +25,7 @@ enum class Lapse : uint8_t {
 
 // A client session as the leader sees it. The replicated state has the rest; this part is volatile.
 // The fate of one that does not answer is told in session_fencing.h.
+// LiveSession is large on purpose: each service has a field for its part of the session.
 struct LiveSession {
     SessionId id;
     std::shared_ptr<RpcPeer> peer;  // null: not connected
@@ -57,6 +58,15 @@ struct LiveSession {
         std::set<InodeId> locks_taken = {};
     };
     Outage outage;
+
+    struct Stop {                 // sessions/stop_confirmations.h
+        bool can_confirm = true;  // its release knows the protocol
+        uint64_t claimed = 0;     // the stop for which it has last said that it holds nothing
+        uint64_t confirmed = 0;   // the stop for which that was accepted without a record
+        bool is_recording = false;
+        std::string holding = {};  // escaped
+    };
+    Stop stop;
 
     struct InFlight {  // a mutation that is being carried out
         uint64_t sequence = 0;

@@ -6,13 +6,13 @@
 
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "metad/namespace/records/write_fence.h"
 #include "metad/service/sessions/conflicts.h"
 
 namespace lumeofs::metad {
 namespace {
 
 constexpr Nanos kResumableFor = kDay;
-constexpr uint32_t kGrowersSearched = 4'000;
 constexpr size_t kLostLocksPerReply = 16'384;
 constexpr Nanos kHurriedTick = 10 * kMillisecond;
 
@@ -75,7 +75,9 @@ void DormantSessions::on_silent(SessionId id) {
     const bool is_unknown = !session->known || session->outage.locks_unknown;
     if (!is_asleep(id)) {
         fencing_.mark_interrupted(id);
-        return record_dormancy(id, is_unknown ? Phase::asleep : Phase::asleep_marked);
+        const bool is_suspect =
+            is_unknown && !record::StopConfirmation::exists(leader_.records(), id);
+        return record_dormancy(id, is_suspect ? Phase::asleep : Phase::asleep_marked);
     }
     // Each refused attach unparks a session, which then returns here.
     if (!session->outage.locks_unknown)
@@ -205,7 +207,8 @@ Status DormantSessions::end_if_dormant(const SessionRow& row, const std::string&
     if (!is_asleep(id)) return {};
     const LiveSession* session =
         parked_.contains(id) ? &parked_.at(id) : leader_.sessions.active(id);
-    if (session && (!session->known || session->outage.was_writing)) {
+    if (session && (!session->known || session->outage.was_writing) &&
+        !record::StopConfirmation::exists(leader_.records(), id)) {
         return Status(Errc::notempty,
                       fmt::format("{}:{} does not respond and may have unwritten changes. If it is "
                                   "gone, run `lumeofs client evict {}`",

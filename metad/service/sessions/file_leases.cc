@@ -64,7 +64,12 @@ void FileLeases::open(SessionId id, const wire::OpenT& op, const Answer& answer)
     const Task again = [=, this] { open(id, op, answer); };
     if (leader_.sessions.active(id) == nullptr)
         return answer(session_error(Errc::no_session, "the session was ended"));
-    if (hold_back_.defers(again) || !is_allowed(id, ino, writer, answer)) return;
+    const Answer refuse = [=, this](wire::MetaReplyT refusal) {
+        refusal.waits_for_start = static_cast<Errc>(refusal.errc) == Errc::unavailable &&
+                                  !leader_.check_not_stopped(id, ino).is_ok();
+        answer(refusal);
+    };
+    if (hold_back_.defers(again) || !is_allowed(id, ino, writer, refuse)) return;
     if (directories_.revoke_covers(id, {ino}, again)) return;
     if (!leader_.state.inode(ino)) return answer(session_error(Errc::stale, "the inode is gone"));
     if (writer && gates_.bars_lease(id, ino)) return gates_.wait(nullptr, again);
@@ -91,7 +96,7 @@ void FileLeases::open(SessionId id, const wire::OpenT& op, const Answer& answer)
             close(id, ino);
             return answer(session_error(Errc::stale, "the inode is gone"));
         }
-        if (!is_allowed(id, ino, writer, answer)) return;  // it may have been moved
+        if (!is_allowed(id, ino, writer, refuse)) return;  // it may have been moved
         reply.attr = std::make_unique<wire::AttrT>(*attr);
         complete_open(*session, ino, writer, &reply, shares);
         if (is_new && reply.cacheable) leader_.leases.make_passive(id, ino);

@@ -12,6 +12,7 @@ namespace lumeofs::metad {
 namespace {
 
 constexpr Nanos kStoodStill = kSecond;  // between two ticks
+constexpr uint32_t kGrowersSearched = 4'000;
 
 }  // namespace
 

@@ -10,6 +10,7 @@
 #include "metad/service/leader/addresses.h"
 #include "metad/service/leader/preload.h"
 #include "metad/service/sessions/export_guard.h"
+#include "metad/service/sessions/stop_confirmations.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -443,6 +444,7 @@ void SessionService::renew(LiveSession& session, const wire::RenewT& op, const A
     orphans_.open_files().renewed(session, op, &reply);
     orphans_.processes().renewed(session.id, op, &reply);
     session.traffic.note(op, leader_.loop.now());
+    reply.stop = note_stop_report(leader_, session, op);
     reply.wants_activity = leader_.loop.now() < session.traffic.activity_wanted_until;
     answer(reply);
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Servers whose hosts shut down, and `lumeofs cluster stop`.
+#include "client/mount.h"
 #include "tests/unit/health/site.h"
 
 namespace lumeofs::client_test {
@@ -27,6 +28,20 @@ struct ShutdownSite : Site {
         REQUIRE(order({"POST", "/cluster/stop", {{"enable", enable}}}).is_ok());
     }
     bool is_drained() { return get("/cluster/stop")["state"].text() == "stopped"; }
+    bool waits_for(std::string_view text) {
+        return get("/cluster/stop")["waiting_for"].compact().find(text) != std::string::npos;
+    }
+    void stop_and_drain() {
+        set_stopped(true);
+        REQUIRE(eventually([&] { return is_drained(); }));
+    }
+    // Looks so often that it sees a state that lasts only until the next commit.
+    bool is_ever_drained(Nanos time) {
+        for (const Nanos end = now() + time; now() < end; run_for(50 * kMillisecond)) {
+            if (is_drained()) return true;
+        }
+        return false;
+    }
 
     std::vector<sim::Process*> released;
     size_t exited = 0;
@@ -134,6 +149,165 @@ TEST_CASE("shutdown: a stop is incomplete while a writer is unreachable") {
     site.set_stopped(false);
     CHECK(writer->fsync(file.handle).is_ok());
     CHECK(site.committed(file.attr.ino).size == 100'000);
+}
+
+TEST_CASE("shutdown: a stop waits for a silent mount, whatever it has reported") {
+    ShutdownSite site;
+    const auto mount = site.mount();
+    SUBCASE("idle") {}
+    SUBCASE("with a write since its last renewal") {
+        REQUIRE(mount->write(mount->create("file")->handle, 0, pattern(1, 100'000)).is_ok());
+    }
+    const std::string session = std::to_string(mount->vfs->status().session);
+    mount->cut_off();
+    site.set_stopped(true);
+    CHECK_FALSE(site.is_ever_drained(45 * kSecond));
+    CHECK(site.waits_for("session " + session + " does not respond"));
+    REQUIRE(site.order({"DELETE", "/sessions/" + session}).is_ok());
+    CHECK(site.eventually([&] { return site.is_drained(); }));
+}
+
+TEST_CASE("shutdown: data that waits for a recovery directory fails a sync and a stop") {
+    ShutdownSite site;
+    const auto writer = site.mount();
+    const auto sync = [&] {
+        return writer->status([&](auto done) { writer->vfs->sync_all({}, done); });
+    };
+    const HandleId file = writer->create("file")->handle;
+    REQUIRE(writer->write(file, 0, pattern(1, 100'000)).is_ok());
+    writer->cut_off();
+    REQUIRE(site.eventually([&] {
+        return site.order({"POST", "/synceronly", {{"enable", true}}}).is_ok();
+    }));
+    writer->join_again();
+    REQUIRE(site.eventually([&] { return writer->vfs->status().recovery_pending > 0; }));
+    CHECK(site.eventually([&] { return site.reports("a recovery directory"); }));
+    writer->vfs->parts().losses().accept(0);
+    for (int again = 0; again < 2; ++again) CHECK(sync().code() == Errc::io);
+    site.set_stopped(true);
+    CHECK_FALSE(site.is_ever_drained(5 * kSecond));
+    CHECK(site.waits_for("holds 1 file to save in a recovery directory"));
+
+    site.set_stopped(false);
+    REQUIRE(site.order({"POST", "/synceronly", {{"enable", false}}}).is_ok());
+    CHECK(site.eventually([&] { return sync().is_ok(); }));
+    CHECK(writer->vfs->status().recovery_pending == 0);
+    site.stop_and_drain();
+}
+
+TEST_CASE("shutdown: a stop names a loss until it is accepted") {
+    ShutdownSite site;
+    const auto writer = site.mount(), other = site.mount();
+    const InodeId ino = other->written("file", pattern(1, 100'000));
+    const HandleId file = writer->open(ino, 1)->handle;
+    REQUIRE(writer->write(file, 0, pattern(2, 100'000)).is_ok());
+    writer->cut_off();
+    REQUIRE(other->truncate(ino, 10).is_ok());
+    writer->join_again();
+    REQUIRE(site.eventually([&] {
+        const ClientStatus status = writer->vfs->status();
+        return status.writes_lost > 0 && status.recovery_pending == 0;
+    }));
+    site.set_stopped(true);
+    CHECK_FALSE(site.is_ever_drained(5 * kSecond));
+    CHECK(site.waits_for("has lost changes"));
+    writer->vfs->parts().losses().accept(0);
+    CHECK(site.eventually([&] { return site.is_drained(); }));
+}
+
+TEST_CASE("shutdown: a confirmation lasts until its mount is heard in a running cluster") {
+    ShutdownSite site;
+    const auto mount = site.mount();
+    const Opened file = *mount->create("empty");
+    site.stop_and_drain();
+    mount->cut_off();
+    for (size_t i = 0; i < 3; ++i) site.kill_metad(i);
+    for (size_t i = 0; i < 3; ++i) site.start_metad(i);
+    CHECK(site.eventually([&] { return site.is_drained(); }));
+    site.set_stopped(false);
+    site.run_for(kMinute);
+    CHECK_FALSE(site.reports("unwritten"));
+    CHECK_FALSE(site.reports("INCOMPLETE"));
+    site.stop_and_drain();
+    site.set_stopped(false);
+
+    mount->join_again();
+    REQUIRE(mount->write(file.handle, 0, pattern(1, 100'000)).is_ok());
+    mount->cut_off();
+    site.set_stopped(true);
+    CHECK_FALSE(site.is_ever_drained(5 * kSecond));
+}
+
+TEST_CASE("shutdown: a reader passes an open that waits for the start") {
+    ShutdownSite site;
+    const auto mount = site.mount();
+    const Bytes data = pattern(1, 100'000);
+    const InodeId ino = mount->written("file", data);
+    site.stop_and_drain();
+    const auto opened = begin<Opened>([&](auto done) { mount->vfs->open({}, ino, 1, done); });
+    site.run_for(kSecond);
+    CHECK(*mount->read(mount->open(ino, 0)->handle, 0, data.size()) == data);
+    CHECK_FALSE(opened->has_value());
+    site.set_stopped(false);
+    REQUIRE(site.run_until([&] { return opened->has_value(); }, kMinute));
+    CHECK(mount->write((**opened)->handle, 0, data).is_ok());
+}
+
+// A file that is open for reading and writing. The test is the kernel.
+struct WritablePages {
+    WritablePages(Site& site, InodeId ino) : mount(site.mount()) {
+        mount->vfs->set_kernel([this](InodeId, const auto&, const Task& done) { sweep(done); },
+                               [](InodeId, const auto&, const Task& done) { done(); });
+        handle = mount->open(ino)->handle;
+    }
+    // A program stores `next_store` into the page as soon as it is there.
+    bool read(Bytes next_store = {}) {
+        const auto read = mount->wait<ReadData>([&](Done<ReadData> done) {
+            mount->vfs->read_pages({}, handle, {0, kBlockSize}, [&, done](Result<ReadData> data) {
+                dirty = next_store;
+                done(std::move(data));
+            });
+        });
+        return read.is_ok() && read->size == kBlockSize;
+    }
+    void sweep(const Task& done) {
+        if (!dirty.empty()) {
+            const auto written = [this](const Result<uint64_t>& count) { stored = count.code(); };
+            const Buffer page = Buffer::copy_of(std::exchange(dirty, {}));
+            mount->vfs->write({}, handle, 0, page, written, Append::no, Sync::none, Way::of_page);
+        }
+        mount->loop.post(done);
+    }
+
+    std::unique_ptr<TestClient> mount;
+    HandleId handle = 0;
+    Bytes dirty;
+    std::optional<Errc> stored;
+};
+
+TEST_CASE("shutdown: pages of a writable file are read, and stores into them overwrite nothing") {
+    ShutdownSite site;
+    const auto reader = site.mount();
+    const InodeId ino = reader->written("file", pattern(1, 100'000));
+    WritablePages first(site, ino), second(site, ino);
+    site.stop_and_drain();
+    CHECK(first.read());
+    site.run_for(3 * kSecond);
+    CHECK(site.is_drained());
+
+    CHECK(first.read(pattern(2, kBlockSize)));
+    CHECK(second.read(pattern(3, kBlockSize)));
+    site.run_for(3 * kSecond);
+    CHECK_FALSE((first.stored || second.stored));
+    CHECK(site.waits_for("holds mapped pages of 1 file"));
+
+    site.set_stopped(false);
+    REQUIRE(site.eventually([&] { return first.stored && second.stored; }));
+    const bool first_won = first.stored == Errc::ok;
+    CHECK((first_won ? first : second).stored == Errc::ok);
+    CHECK((first_won ? second : first).stored == Errc::io);
+    CHECK(*reader->read(reader->open(ino, 0)->handle, 0, kBlockSize) ==
+          pattern(first_won ? 2 : 3, kBlockSize));
 }
 
 }  // namespace

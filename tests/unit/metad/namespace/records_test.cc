@@ -127,6 +127,8 @@ TEST_CASE("records: orders and settings keep their rows") {
     pin(BackupSchedule{R"({"to":"/b"})"}, R"(12|0|{"to":"/b"}|0|0)");
     pin(WriteFence{}, "13|0||0|0");
     pin(ClusterStop{}, "24|0||0|0");
+    CHECK(shown(ClusterStop::save(9)) == "24|0||0|9");
+    pin(StopConfirmation{SessionId{7}}, "27|7||0|0", SessionId{7});
     CHECK(MirrorApplying::exists(stored({raw_row(14, 0, "")})));
     CHECK(!MirrorApplying::exists(stored({raw_row(14, 1, "state")})));
     pin(Followed{12}, "17|0||0|12");
