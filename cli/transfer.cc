@@ -12,6 +12,7 @@
 
 #include "cli/change_summary.h"
 #include "cli/format.h"
+#include "cli/host_barrier.h"
 #include "cli/job_progress.h"
 #include "cli/owners.h"
 #include "cli/process.h"
@@ -394,6 +395,10 @@ int upload(Call& call) {
         const std::string target = into ? below(remote, last_part(local)) : remote;
         const auto host = local_tree();
         const Result<TreeEntry> source = host->find(local, true);
+        if (source && fs.find_link(target)) {
+            if (const ApiAnswer synced = sync_host_mounts(call, fs.volume_group()); !synced.is_ok())
+                return call.complain(synced);
+        }
         if (source && !is_directory(source->attr) && !into && remote.ends_with('/')) {
             report.failed(remote, there ? Status(Errc::notdir) : there.status());
         } else if (source) {
@@ -534,6 +539,8 @@ int remove_file(Call& call) {
             if (!named) return named.status();
             if (!is_directory(*named)) return Status(Errc::notdir).with_context(remote);
         }
+        if (const ApiAnswer synced = sync_host_mounts(call, fs.volume_group()); !synced.is_ok())
+            return call.complain(synced);
         if (call["recursive"].flag()) {
             const Result<client::Attr> top = fs.find_link(remote);
             if (top && is_directory(*top))

@@ -6,6 +6,7 @@
 
 #include "cli/arguments.h"
 #include "cli/change_summary.h"
+#include "cli/host_barrier.h"
 #include "cli/ops/ops.h"
 #include "cli/process.h"
 
@@ -109,6 +110,8 @@ int roll_back_snapshot(Call& call) {
             call["cancel"].flag() ? "DELETE /snapshots/rollback" : "GET /snapshots/rollback", show);
     }
     if (call["cancel"].flag()) return refuse_snapshot_usage(call, "--cancel takes no directory");
+    if (const ApiAnswer synced = sync_host_mounts(call); !synced.is_ok())
+        return call.complain(synced);
     ApiRequest request = snapshot_request(call, "POST /snapshots/rollback");
     request.arguments.set("name", call["snapshot"].text());
     const ApiAnswer answer = await_rollback(call, call.ask(request));

@@ -4,6 +4,7 @@
 #include <sstream>
 
 #include "cli/change_summary.h"
+#include "cli/host_barrier.h"
 #include "cli/ops/ops.h"
 #include "common/base/volume_words.h"
 
@@ -159,6 +160,8 @@ int create_snapshot(Call& call) {
     return change_snapshots(call, about_path(call, "POST /snapshots", {{"name", name}}), {}, name);
 }
 int delete_snapshot(Call& call) {
+    if (const ApiAnswer synced = sync_host_mounts(call); !synced.is_ok())
+        return call.complain(synced);
     const Json name = call["snapshot"];
     return change_snapshots(
         call, about_path(call, "DELETE /snapshots", {{"name", name}}), name, {});
@@ -219,6 +222,8 @@ int restore_trash(Call& call) {
 }
 
 int purge_trash(Call& call) {
+    if (const ApiAnswer synced = sync_host_mounts(call); !synced.is_ok())
+        return call.complain(synced);
     const ApiAnswer answer = work_through(call, about_path(call, "DELETE /trash"));
     const int status = call.tell(answer, [](const Json& all) {
         return "purged: " + count_text(all["done"].number(), "name") + "\n";

@@ -25,6 +25,11 @@ lumeo_cluster_test(firsthour 130 tests/system/firsthour/run units timers_logs_an
 lumeo_cluster_test(http_long 65 LONG system tests/system/http/run)
 lumeo_cluster_test(http 30 tests/system/http/run --mebibytes 32 --rest 0.2)
 lumeo_cluster_test(input 10 tests/system/input/run)
+lumeo_cluster_test(input_hung_mount 10 LONG system tests/system/input/run hung_mount)
+lumeo_cluster_test(losses_long 200 LONG system tests/system/losses/run
+    fence policies sqlite postgres full_disk)
+lumeo_cluster_test(losses_campaign 330 LONG faults tests/system/losses/run kills)
+lumeo_cluster_test(losses 40 tests/system/losses/run --count 3 fence kills)
 lumeo_cluster_test(manual_long 165 LONG system tests/system/manual/run)
 lumeo_cluster_test(manual 60 tests/system/manual/run SKIP rot a_chunkd_dies shards metads logs)
 lumeo_cluster_test(mirror_long 600 LONG system tests/system/mirror/run long)
