@@ -8,6 +8,7 @@
 #include <cerrno>
 
 #include "common/base/log.h"
+#include "common/base/text.h"
 #include "csi/node/host_mounts.h"
 #include "csi/node/volume_group.h"
 
@@ -315,6 +316,12 @@ std::string NodeService::measure(const std::string& path,
     add_volume_usage(
         reply, v1::VolumeUsage::INODES, space->f_files, space->f_ffree, space->f_favail);
     if (!(*figures)["lease_valid"].flag()) return "the cluster does not respond";
+    if (const std::vector<Json> fences = (*figures)["fences"].items(); !fences.empty()) {
+        const std::string command = "lumeofs sync --accept-loss " + shell_word(path);
+        return fences.front()["text"].text() + (fences.size() > 1 ? " (and more like it)" : "") +
+               "; check what was written, then replace the pod or run `" + command +
+               "` in the guard's pod";
+    }
     if ((*figures)["changes_lost"].number() > 0)
         return "unsynced changes were lost; see the log of the guard's pod";
     return "";
