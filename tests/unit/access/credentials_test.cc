@@ -272,5 +272,19 @@ TEST_CASE("the audit says who has ordered what, and holds no secret") {
     CHECK(audit.compact().find("lfs1.") == std::string::npos);
 }
 
+TEST_CASE("a session reports as marked only files that it may write") {
+    Locked c;
+    const auth::Token owner = c.token({{"name", "owner"}, {"root", true}});
+    wire::RenewT renewal;
+    renewal.marked = {c.mount(owner)->written("precious", pattern(1, 10)).value};
+    for (const bool may_write : {false, true}) {
+        Intruder client(c, may_write ? owner : c.token({{"name", "guest"}}));
+        REQUIRE(client.enter() == Errc::ok);
+        REQUIRE(client.tell(renewal).errc == 0);
+        c.run_for(2 * kBeat);
+        CHECK(c.reports("/precious") == may_write);
+    }
+}
+
 }  // namespace
 }  // namespace lumeofs::client_test

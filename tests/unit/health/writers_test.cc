@@ -1,9 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 // Status, metrics and events about changes that clients have acknowledged but not stored.
 #include "common/base/inode_flags.h"
+#include "common/base/release.h"
 #include "common/wire/codec.h"
 #include "metad/namespace/records/sessions.h"
 #include "tests/unit/health/site.h"
+
+namespace lumeofs {
+namespace {
+
+Release& writers_release() {
+    static Release release{"simulated", kOldestFormat, kNewestFormat};
+    return release;
+}
+
+}  // namespace
+
+// Replaces common/base/own_release.cc.
+const Release& own_release() { return writers_release(); }
+
+}  // namespace lumeofs
 
 namespace lumeofs::client_test {
 namespace {
@@ -67,6 +83,17 @@ struct WriterSite : Site {
         run_for(3 * kSecond);
         REQUIRE((committed(ino).flags & InodeFlags::kDataPending) != 0);
         return ino;
+    }
+
+    // As a mount sends it after a loss.
+    Result<Attr> mark(InodeId ino, uint64_t version) {
+        traffic.rewrite = [version](wire::MutationT& mutation) {
+            if (wire::SetAttrT* set = mutation.op.AsSetAttr()) set->lost_at_version = version;
+        };
+        Result<Attr> attr =
+            writer->wait<Attr>([&](auto done) { writer->vfs->setattr({}, ino, 0, {}, done); });
+        traffic.rewrite = nullptr;
+        return attr;
     }
 
     Json problem(std::string_view code) {
@@ -272,6 +299,95 @@ TEST_CASE_FIXTURE(WriterSite, "writers: a loss in a crash is reported for one ho
     CHECK(reports("CHANGES_LOST"));
     run_for(kMinute);
     CHECK(health() == "healthy");
+}
+
+TEST_CASE_FIXTURE(WriterSite, "writers: a fence is reported with its remedy while it stands") {
+    writer = mount_at("/mnt/my data");
+    wire::LossFenceT fence;
+    fence.uid = 1000;
+    fence.group = "/batch.service";
+    fence.inodes = {writer->written("result", pattern(1, 10)).value, 999'999};
+    fence.count = 2;
+    fence.stops_removal = true;
+    amend_renewal = [&](wire::RenewT& renewal) {
+        renewal.lost_in_crash = 2;
+        renewal.fences.push_back(std::make_unique<wire::LossFenceT>(fence));
+    };
+    run_for(3 * kBeat);
+    CHECK_FALSE(reports("lumeofs mute"));
+    for (const auto& server : servers().processes()) server->skew.wall_offset += 2 * kHour;
+    restart_leader();
+    const Json said = problem("CHANGES_LOST");
+    CHECK(said["title"].text() ==
+          "user 1000 in /batch.service has lost changes to 2 files or directories on "
+          "web1:/mnt/my data");
+    CHECK(said["impact"].text() ==
+          "On that mount, removals, truncations, renames and links by this user fail with EIO.");
+    REQUIRE(said["subjects"].items().size() == 2);
+    CHECK(said["subjects"].items()[0].text() == "/result");
+    CHECK(said["next"].items().at(0)["command"].text() ==
+          "lumeofs sync --accept-loss '/mnt/my data'");
+    amend_renewal = nullptr;
+    run_for(3 * kBeat);
+    CHECK(health() == "healthy");
+}
+
+TEST_CASE_FIXTURE(WriterSite, "writers: a client's report of fences is bounded and escaped") {
+    wire::LossFenceT fence;
+    fence.group = "/a\n\x1b[2J" + std::string(1'000, 'x');
+    fence.inodes.assign(100, kRootInode.value);
+    fence.count = UINT64_MAX;
+    amend_renewal = [&](wire::RenewT& renewal) {
+        for (fence.uid = 0; fence.uid < 30; ++fence.uid)
+            renewal.fences.push_back(std::make_unique<wire::LossFenceT>(fence));
+    };
+    run_for(3 * kBeat);
+    CHECK(status()["problems"].items().size() == 10);
+    CHECK(reports("(and 6 more like it)"));
+    const Json said = problem("CHANGES_LOST");
+    CHECK(said["title"].text().find("/a\\x0a\\x1b[2J") != std::string::npos);
+    CHECK(said["title"].text().size() < 400);
+    CHECK(said["subjects"].items().size() == 11);
+    amend_renewal = nullptr;
+}
+
+TEST_CASE_FIXTURE(WriterSite, "writers: a marked file is listed at once, and under every leader") {
+    const InodeId ino = writer->written("old", pattern(1, 10));
+    const InodeId newer = make_directory(kRootInode, "newer");
+    for (int i = 0; i < 1'100; ++i) close_new_file(newer, std::to_string(i), 0);
+    run_for(5 * kBeat);
+    REQUIRE(mark(ino, committed(ino).version).is_ok());
+    CHECK(order({"GET", "/file", {{"path", "/old"}}}).json["lost_data"].flag());
+    CHECK(problem("FILES_INCOMPLETE")["subjects"].compact() == R"(["/old"])");
+    CHECK(reports("touch FILE"));
+    restart_leader();
+    CHECK(problem("FILES_INCOMPLETE")["subjects"].compact() == R"(["/old"])");
+    SetAttrs touch;
+    touch.mtime_now = true;
+    REQUIRE(writer->wait<Attr>([&](auto done) { writer->vfs->setattr({}, ino, 0, touch, done); }));
+    CHECK(health() == "healthy");
+}
+
+TEST_CASE("writers: in format 3 a mark changes nothing, and its mount reports the file") {
+    writers_release().newest_format = 3;
+    WriterSite site;
+    const InodeId ino = site.writer->written("old", pattern(1, 10));
+    site.run_for(5 * kBeat);
+    const uint64_t version = site.committed(ino).version;
+    CHECK(site.mark(ino, version + 1).code() == Errc::io);  // as a program sees the conflict
+    const Result<Attr> attr = site.mark(ino, version);
+    CHECK((attr && (attr->flags & InodeFlags::kLostData) == 0));
+    CHECK(site.committed(ino).version == version);
+    CHECK_FALSE(site.reports("FILES_INCOMPLETE"));
+    site.amend_renewal = [&](wire::RenewT& renewal) {
+        renewal.marked = {ino.value, kRootInode.value, 999'999};
+    };
+    site.run_for(3 * kBeat);
+    CHECK(site.problem("FILES_INCOMPLETE")["subjects"].compact() == R"(["/old"])");
+    site.amend_renewal = nullptr;
+    site.run_for(3 * kBeat);
+    CHECK_FALSE(site.reports("FILES_INCOMPLETE"));
+    writers_release().newest_format = kNewestFormat;
 }
 
 }  // namespace lumeofs::client_test

@@ -151,6 +151,18 @@ public:
         return wrong_;
     }
 
+    // The flags that the second site shows for a file that is marked at the first.
+    uint32_t mirror_loss_mark(uint32_t second_format) {
+        REQUIRE(sites_[0].command(record::Format{4}.save()).errc == 0);
+        REQUIRE(sites_[1].command(record::Format{second_format}.save()).errc == 0);
+        wire::SetAttrT mark;
+        mark.ino = sites_[0].file(kRoot, "marked");
+        mark.lost_at_version = sites_[0].attr(mark.ino).version;
+        REQUIRE(sites_[0].mutate(mark).errc == 0);
+        while (sites_[1].sm->mirror().common.snapshot() == 0) go_on();
+        return sites_[1].sm->inode(InodeId{mark.ino}).value().flags;
+    }
+
     // The first site is put back to before a planned change: this is what it says then.
     mirror::Move put_back() {
         while (sites_[0].sm->mirror().common.snapshot() == 0) go_on();
@@ -294,6 +306,11 @@ TEST_CASE("mirror: a site that is put back to before a planned change is deposed
     const mirror::Move next = TwoSites(1).put_back();
     CHECK(next.order.verb == MirrorVerb::depose);
     CHECK(next.at == 0);
+}
+
+TEST_CASE("mirror: a loss mark reaches a site whose format has it") {
+    CHECK((TwoSites(1).mirror_loss_mark(4) & InodeFlags::kLostData) != 0);
+    CHECK((TwoSites(1).mirror_loss_mark(3) & InodeFlags::kLostData) == 0);
 }
 
 TEST_CASE("mirror: the difference costs what has changed, not what is there") {

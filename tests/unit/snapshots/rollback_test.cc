@@ -67,6 +67,32 @@ void await_changes(SnapshotCluster& c, uint64_t count) {
     REQUIRE(c.ask("GET", "/rollback").json["state"].text() == "running");
 }
 
+TEST_CASE("rollback: a file gets the loss mark that it had, and also its old name") {
+    SnapshotCluster c(1, 1);
+    REQUIRE(c.a.put("/top/file", pattern(1, 9'000)).is_ok());
+    REQUIRE(c.a.hard_link("/top/file", "/top/link").is_ok());
+    const InodeId ino = c.b.ino("/top/file");
+    const auto is_marked = [&] {
+        return (c.cluster.committed(ino).flags & InodeFlags::kLostData) != 0;
+    };
+    c.snapshot("whole");
+    c.cluster.traffic.rewrite = [&](wire::MutationT& mutation) {
+        if (wire::SetAttrT* set = mutation.op.AsSetAttr())
+            set->lost_at_version = c.cluster.committed(ino).version;
+    };
+    REQUIRE(c.b.set(ino, {}).is_ok());
+    c.cluster.traffic.rewrite = nullptr;
+    c.snapshot("marked");
+    REQUIRE(c.a.remove("/top/link").is_ok());
+    REQUIRE(c.a.sync_all().is_ok());
+    c.roll_back("marked");
+    CHECK((is_marked() && c.a.ino("/top/link") == ino));
+    c.roll_back("whole");
+    CHECK_FALSE(is_marked());
+    c.roll_back("marked");
+    CHECK(is_marked());
+}
+
 TEST_CASE("rollback: random trees come back, also after a leader kill, and it can be undone") {
     for (uint64_t seed = 1; seed <= short_or_long(3, 8); ++seed) {
         CAPTURE(seed);
