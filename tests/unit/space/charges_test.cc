@@ -2,9 +2,25 @@
 // Reservations and unlinked open files in a whole cluster: their quotas (I22) and holders (I35).
 //
 // It sees the planted bug metad.unknown_holds_end.
+#include "common/base/release.h"
 #include "metad/namespace/state_machine.h"
 #include "metad/server.h"
 #include "tests/unit/client/namer.h"
+
+namespace lumeofs {
+namespace {
+
+Release& simulated_release() {
+    static Release release{"simulated", kOldestFormat, kNewestFormat};
+    return release;
+}
+
+}  // namespace
+
+// Replaces common/base/own_release.cc.
+const Release& own_release() { return simulated_release(); }
+
+}  // namespace lumeofs
 
 namespace lumeofs::client_test {
 namespace {
@@ -12,18 +28,20 @@ namespace {
 struct ChargedCluster {
     static constexpr uint64_t kUnit = 1 << 16;
 
-    ChargedCluster() { anna.caller.uid = 1000; }
-    // Ten units.
-    void limit() {
-        std::string name = "lumeofs.quota.bytes";
-        InodeId at = account = home;
-        SUBCASE("of a directory") {}
-        SUBCASE("of a user") {
-            name = "lumeofs.quota.user.1000.bytes";
-            at = kRootInode;
-            account = metad::Owner{metad::Owner::Kind::user, 1000}.account();
-        }
+    ChargedCluster() { anna.caller.uid = 1000, anna.caller.gid = 50; }
+    // Ten units, for Anna's directory, user or group.
+    void limit_home() { set_limit(home, "lumeofs.quota.bytes", home); }
+    void limit_owner(metad::Owner owner) {
+        const std::string name = std::string(owner.kind_text()) + "." + std::to_string(owner.id);
+        set_limit(kRootInode, "lumeofs.quota." + name + ".bytes", owner.account());
+    }
+    void set_limit(InodeId at, const std::string& name, InodeId limited) {
+        account = limited;
         REQUIRE(root.set_xattr(at, name, {'6', '4', '0', 'K'}).is_ok());
+    }
+    void limit() {
+        SUBCASE("of a directory") { limit_home(); }
+        SUBCASE("of a user") { limit_owner({metad::Owner::Kind::user, 1000}); }
     }
     metad::StateMachine& state() { return cluster.leading().state(); }
     uint64_t used() { return state().quota_status(account, 0).used.bytes; }
@@ -148,6 +166,139 @@ TEST_CASE_FIXTURE(ChargedCluster, "holders: unlinked files outlast an outage and
         REQUIRE(cluster.admin({"DELETE", "/sessions/" + holder.to_string()}).is_ok());
     }
     for (const Opened& file : files) CHECK(is_freed(file));
+}
+
+// `reader` has Anna's file of eight units open.
+struct HeldFile : ChargedCluster {
+    void hold() {
+        file = *anna.create_in(home, "v1");
+        REQUIRE(write(file, 0, 8) == Errc::ok);
+        REQUIRE(anna.close(file.handle).is_ok());
+        file.handle = reader.open(file.attr.ino)->handle;
+        cluster.run_for(3 * kSecond);
+    }
+    void unlink() { REQUIRE(root.unlink(home, "v1").is_ok()); }
+    uint64_t units_after(Nanos time) {
+        cluster.run_for(time);
+        REQUIRE(state().check_invariants().empty());
+        return used() / kUnit;
+    }
+    // By the command that evicts each holder.
+    std::map<std::string, std::string> reported() {
+        std::map<std::string, std::string> titles;
+        const ApiAnswer status = cluster.admin({"GET", "/cluster/status"});
+        for (const Json& problem : status.json["problems"].items()) {
+            if (problem["code"].text() != "DELETED_DATA_HELD") continue;
+            for (const Json& step : problem["next"].items()) {
+                if (step["command"].text().starts_with("lumeofs"))
+                    titles[step["command"].text()] = problem["title"].text();
+            }
+        }
+        return titles;
+    }
+    static ClientOptions in_container() {
+        ClientOptions options = default_mount();
+        options.host = "web1";
+        options.mount_path = "/mnt";
+        return options;
+    }
+
+    static constexpr Nanos kUntilDormant = kSessionTimeout + 5 * kSecond;
+    Namer reader{cluster, 3, in_container()};
+    const std::string session = std::to_string(reader.vfs->status().session);
+    Opened file;
+};
+
+TEST_CASE_FIXTURE(HeldFile, "dormant holders: the charge ends, and resumes at a return") {
+    limit();
+    SUBCASE("of a group") { limit_owner({metad::Owner::Kind::group, 50}); }
+    hold();
+    unlink();
+    CHECK(reported().empty());
+    reader.cut_off();
+    const Opened next = *anna.create_in(home, "v2");
+    CHECK(write(next, 0, 8) == Errc::dquot);
+    const std::string evict = "lumeofs client evict " + session;
+    CHECK(reported()[evict] == "web1:/mnt holds 512.0 KiB in 1 deleted file, and a quota is full");
+    CHECK(units_after(kUntilDormant) == 0);
+    CHECK(write(next, 0, 8) == Errc::ok);
+    CHECK(state().quota_status(account, 0).used.files == 1);
+    cluster.change_leader();
+    CHECK(units_after(10 * kSecond) == 8);
+    CHECK(reported()[evict] == "web1:/mnt does not respond, and holds 512.0 KiB in 1 deleted file");
+    reader.join_again();
+    CHECK(*reader.read(file.handle, 0, 8 * kUnit) == pattern(1, 8 * kUnit));
+    CHECK(reader.truncate(file.attr.ino, 11 * kUnit, file.handle).code() == Errc::dquot);
+    CHECK(units_after(3 * kSecond) == 16);
+    REQUIRE(reader.close(file.handle).is_ok());
+    CHECK(is_freed(file));
+    CHECK(used() == 8 * kUnit);
+    CHECK(reported().empty());
+}
+
+TEST_CASE_FIXTURE(HeldFile, "dormant holders: a later deletion frees the quota at once") {
+    limit_home();
+    hold();
+    reader.cut_off();
+    cluster.kill_metads();
+    for (size_t i = 0; i < 3; ++i) cluster.start_metad(i);
+    cluster.run_for(kUntilDormant + 10 * kSecond);
+    unlink();
+    CHECK(used() == 0);
+    CHECK(units_after(5 * kSecond) == 0);
+    REQUIRE(state().inode(file.attr.ino));
+    REQUIRE(cluster.admin({"DELETE", "/sessions/" + session}).is_ok());
+    CHECK(is_freed(file));
+    CHECK(used() == 0);
+    CHECK(reported().empty());
+}
+
+TEST_CASE_FIXTURE(HeldFile, "dormant holders: one active holder keeps the charge") {
+    limit_home();
+    hold();
+    const HandleId own = anna.open(file.attr.ino, 0)->handle;
+    unlink();
+    reader.cut_off();
+    CHECK(units_after(kUntilDormant) == 8);
+    CHECK(reported().size() == 1);
+    REQUIRE(anna.close(own).is_ok());
+    CHECK(write(*anna.create_in(home, "v2"), 0, 10) == Errc::ok);
+    CHECK(units_after(5 * kSecond) == 10);
+    CHECK(state().inode(file.attr.ino));
+}
+
+struct UpToFormat3 {
+    UpToFormat3() { simulated_release().newest_format = 3; }
+    ~UpToFormat3() { simulated_release().newest_format = kNewestFormat; }
+};
+struct HeldInFormat3 : UpToFormat3, HeldFile {};
+
+TEST_CASE_FIXTURE(HeldInFormat3, "dormant holders: the charge lasts until format 4") {
+    limit_home();
+    hold();
+    unlink();
+    reader.cut_off();
+    CHECK(units_after(kUntilDormant) == 8);
+    CHECK(reported().size() == 1);
+    simulated_release().newest_format = kNewestFormat;
+    REQUIRE(cluster.admin({"POST", "/upgrade/finish"}).is_ok());
+    CHECK(units_after(5 * kSecond) == 0);
+}
+
+TEST_CASE_FIXTURE(HeldFile, "dormant holders: more files than one command or report covers") {
+    limit_home();
+    const InodeId own = reader.mkdir(home, "private")->ino;
+    for (int i = 0; i < 1'100; ++i) {
+        const Opened one = *reader.create_in(own, "scratch");
+        REQUIRE(reader.write(one.handle, 0, Bytes(100, 1)).is_ok());
+        REQUIRE(reader.unlink(own, "scratch").is_ok());
+    }
+    REQUIRE(reader.sync_all().is_ok());
+    REQUIRE(used() == 110'000);
+    reader.cut_off();
+    cluster.run_for(kUntilDormant);
+    CHECK(used() == 0);
+    CHECK(reported()["lumeofs client evict " + session].ends_with(" in 1100 deleted files"));
 }
 
 }  // namespace
