@@ -131,6 +131,7 @@ private:
         const bool directory = S_ISDIR(now.files.at(ino).mode), free = !now.names.contains(other);
         const uint64_t what = random_.below(10);
         if (what < 2) return set_mode(ino, unlock);
+        if (marked_.contains(ino)) return remove(name, unlock);
         if (what < 3 && free && !directory) return link(ino, other, unlock);
         // Only a loss leaves a file empty, and it then replaces nothing (R3).
         const bool replaces = !free && now.files.at(ino).size > 0 && now.names.at(other) != ino &&
@@ -313,7 +314,7 @@ private:
         const auto missing = std::ranges::find(all_.directories_, InodeId{});
         if (missing == all_.directories_.end()) {
             // The root tells of a lost nest, once.
-            const auto told = [this](const Status&) { survey(true); };
+            const auto told = [this](const Status&) { await_marks(); };
             return vfs_.sync_all({}, [=, this](const Status&) { sync_root(told); });
         }
         const std::string name = fmt::format("names{}", missing - all_.directories_.begin());
@@ -325,6 +326,15 @@ private:
         });
     }
 
+    // A file that has lost data gets no new name. Marking it in the cluster may change its size.
+    void await_marks() {
+        doing = "waiting for marks";
+        client::Mount& mount = vfs_.parts();
+        for (const auto& [key, mark] : mount.losses().marks()) marked_.insert(key.ino);
+        if (!mount.loss_keeper.send_marks()) return survey(true);
+        loop_.after(100 * kMillisecond, [this] { await_marks(); });
+    }
+
     void survey(bool lost, State found = {}, size_t at = 0) {
         doing = "surveying";
         if (losses() != losses_) return void(loop_.after(kSecond, [this] { recover(); }));
@@ -334,6 +344,7 @@ private:
         vfs_.lookup(asks_leader(), name.first, name.second, [=, this](const auto& attr) mutable {
             if (attr) found.names[name] = attr->ino;
             if (attr) found.files[attr->ino] = file_of(*attr);
+            if (attr && (attr->flags & InodeFlags::kLostData) != 0) marked_.insert(attr->ino);
             const bool known = attr || attr.code() == Errc::noent;
             loop_.after(known ? 0 : kSecond, [=, this] { survey(lost, found, at + known); });
         });
@@ -357,6 +368,7 @@ private:
     uint64_t steps_ = 0;
     std::optional<Name> next_;
     uint64_t losses_ = 0;
+    std::set<InodeId> marked_;
     Nanos newest_ = 0;  // birth that its host has seen
 };
 

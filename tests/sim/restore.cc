@@ -189,6 +189,7 @@ private:
 
     Status change(const File& file, uint64_t choice) {
         const client::Location& at = file.name;
+        if (choice == 0 && (file.attr.flags & InodeFlags::kLostData) != 0) return {};
         if (choice == 0) {
             return call<Status>([&](const auto& done) {
                 vfs().rename({}, at.parent, at.name, at.parent, at.name + "~moved", 0, done);

@@ -251,7 +251,9 @@ void Actor::rename_name(const std::string& name) {
         vfs().lookup(
             {.check = true}, home_, name, want<client::Attr>([=, this](const client::Attr& attr) {
                 const bool is_suspect = attr.size == 0 && attr.ctime_ns < dormancy;
-                if ((attr.flags & InodeFlags::kMayLackData) == 0 && !is_suspect)
+                const uint32_t marks =
+                    InodeFlags::kMayLackData | (epoch() > 0 ? InodeFlags::kLostData : 0);
+                if ((attr.flags & marks) == 0 && !is_suspect)
                     cluster_.fail(state() + ": unexpected error: io");
                 done();
             }));
