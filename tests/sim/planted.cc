@@ -74,6 +74,14 @@ constexpr PlantedBug kPlanted[] = {
     {"client.pending_file_opens", 0, 2, "only-publishers,-all"},
     {"client.removal_overtakes_data", 0, 1, "only-publishers,-all"},
     {"client.overwrite_unannounced", 0, 1, "only-publishers,-all"},
+    // Lost changes.
+    {"client.loss_fences_nobody", 0, 1, "only-restarts,-all"},
+    {"client.marked_file_renamed", 0, 1, "only-restarts,format-2,-all"},
+    {"client.ledger_forgets_changes", 0, 1, "only-restarts,-all"},
+    {"client.ledger_forgets_fences", 0, 1, "only-restarts,-all"},
+    {"client.fence_binds_all_users", 0, 2, "only-restarts,-all"},
+    {"client.full_volume_fenced", 0, 10, "only-restarts,-all"},
+    {"client.synced_removal_logged", 0, 37, "only-restarts,-all"},
     // Running programs, uploads, `cluster stop` and export rules.
     {"metad.program_unprotected", 0, 1, "deployers,-all"},
     {"client.use_survives_lapse", 0, 3, "deployers,client-sleeps,format-2,-all"},

@@ -14,10 +14,9 @@
 #include "tests/sim/maintainer.h"
 #include "tests/sim/namers.h"
 #include "tests/sim/promises.h"
+#include "tests/sim/restarts.h"
 #include "tests/sim/restore.h"
 #include "tests/sim/volumes.h"
-#include "tests/sim/workload.h"
-#include "tests/support/world/cluster.h"
 
 namespace lumeofs {
 namespace {
@@ -75,9 +74,12 @@ public:
           trouble_(cluster_, checkers_, seed, wishes, shared_, [this](Process& process) {
               client_died(process);
           }) {
-        shared_.is_brief = wishes.forces("brief");
+        const bool only_restarts = wishes.forces("only-restarts");
+        shared_.is_brief = wishes.forces("brief") || only_restarts;
+        if (only_restarts || wishes.forces("restarts"))
+            restarts_ = make_restarts(cluster_, seed, wishes);
         choose_work();
-        for (size_t client = 0; client < kClients; ++client) {
+        for (size_t client = 0; client < kClients && !only_restarts; ++client) {
             for (int i = 0; i < kActorsPerClient; ++i) {
                 actors_.push_back(std::make_unique<Actor>(
                     cluster_, shared_, client, static_cast<int>(actors_.size()), random_.next()));
@@ -113,6 +115,8 @@ public:
         result.chunks = checkers_.chunks_compared();
         result.leftovers = checkers_.leftover_copies();
         for (auto& actor : actors_) result.operations += actor->operations();
+        if (restarts_) result.faults += restarts_->faults();
+        if (restarts_) result.operations += restarts_->operations();
         if (result.violation.empty() && with_faults_ && result.faults == 0) {
             result.violation = "no fault fired";
         }
@@ -139,7 +143,7 @@ private:
         cluster_.world.run_until(cluster_.world.now() + kStep);
         checkers_.tick();
         class_watch_.tick();
-        promises_.tick();
+        if (!actors_.empty()) promises_.tick();
         if (shared_.lockers) lockers_.tick();
         if (shared_.namers) namers_.tick();
         keepers_.tick();
@@ -160,6 +164,7 @@ private:
         const Nanos until = cluster_.world.now() + kStartBound;
         while (good() && cluster_.world.now() < until) {
             step();
+            if (restarts_ && !restarts_->is_ready()) continue;
             if (std::all_of(going_.begin(), going_.end(), [](bool going) { return going; })) return;
         }
         cluster_.fail("the cluster did not start: " + checkers_.unrest());
@@ -171,14 +176,18 @@ private:
                                                                        : random_.between(20, 90)) *
                                        kSecond;
         if (with_faults_) trouble_.begin();
-        while (good() && cluster_.world.now() < std::max(until, trouble_.lasts_until())) {
+        if (restarts_) restarts_->begin();
+        while (good() && (cluster_.world.now() < std::max(until, trouble_.lasts_until()) ||
+                          (with_faults_ && restarts_ && restarts_->wants_more_faults()))) {
             step();
             if (with_faults_) trouble_.tick();
+            if (with_faults_ && restarts_) restarts_->disturb();
         }
     }
 
     void client_died(const Process& process) {
         const size_t client = process.id - cluster_.client(0).id;
+        if (client >= going_.size()) return;  // its guard restarts it
         going_[client] = false;
         for (size_t i = 0; i < actors_.size(); ++i) {
             if (i / kActorsPerClient == client) actors_[i]->client_died();
@@ -193,6 +202,7 @@ private:
         namers_.finish();
         keepers_.finish();
         maintainer_.finish();
+        if (restarts_) restarts_->finish();
         const Nanos finish_by = cluster_.world.now() + kFinishBound;
         while (good() && !all_finished()) {
             if (cluster_.world.now() > finish_by) return cluster_.fail("not live: " + unfinished());
@@ -216,19 +226,21 @@ private:
             return cluster_.fail(wrong);
         }
         lockers_.check_end();
+        if (restarts_) restarts_->check_end();
         checkers_.quiet();
     }
 
     bool all_finished() const {
         return lockers_.unfinished().empty() && namers_.unfinished().empty() &&
                keepers_.unfinished().empty() && maintainer_.unfinished().empty() &&
+               (!restarts_ || restarts_->unfinished().empty()) &&
                std::all_of(
                    actors_.begin(), actors_.end(), [](const auto& a) { return a->finished(); });
     }
 
     std::string unfinished() {
         std::string text = lockers_.unfinished() + namers_.unfinished() + keepers_.unfinished() +
-                           maintainer_.unfinished();
+                           maintainer_.unfinished() + (restarts_ ? restarts_->unfinished() : "");
         for (const auto& actor : actors_) {
             if (!actor->finished()) text += actor->state() + "; ";
         }
@@ -257,6 +269,7 @@ private:
     Keepers keepers_;
     Maintainer maintainer_;
     Trouble trouble_;
+    std::unique_ptr<Restarts> restarts_;  // may be null
     std::vector<std::unique_ptr<Actor>> actors_;
     std::vector<bool> going_;
     uint64_t steps_ = 0;

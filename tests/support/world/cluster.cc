@@ -156,6 +156,14 @@ void Cluster::add(Kind kind, ProcessId id, const std::string& name) {
     processes_.push_back(std::move(process));
 }
 
+Process& Cluster::add_client(const std::string& name, Process::Guard guard) {
+    add(Kind::client, processes_.back()->id + 1, name);
+    Process& process = *processes_.back();
+    process.guard = std::move(guard);
+    if (shape_.keys) process.key_file = {make_token({{"name", name}, {"root", true}})};
+    return process;
+}
+
 Cluster::~Cluster() {
     SimSqliteVfs::on_steps(nullptr);
     for (auto& process : processes_) {
@@ -301,10 +309,12 @@ void Cluster::start_client(Process& process) {
     options.inspect_thread = [&process](int32_t thread, const auto& done) {
         done(process.threads[thread]);
     };
+    if (process.guard.configure) process.guard.configure(options);
     process.threads.clear();
     process.lost = {};
     process.vfs = std::make_unique<client::Vfs>(
         *process.loop, *process.transport, Prng(random_.next()), options);
+    if (process.guard.start) return process.loop->post(process.guard.start);
     process.loop->post([this, &process] {
         process.vfs->start([this, &process](const Status& status) {
             if (!status.is_ok()) return fail(process.name + " start: " + status.to_string());
@@ -331,6 +341,7 @@ void Cluster::ended_itself(Process& process, const Status& why) {
 
 void Cluster::crash(Process& process, bool power) {
     if (process.loop == nullptr) return;
+    if (process.guard.on_crash) process.guard.on_crash();
     ++crashes_;
     process.crashed_at = world.now();
     network.process_died(process.id, power);

@@ -92,6 +92,11 @@ struct Process {
     uint64_t starts = 0;
     std::map<int32_t, client::ThreadState> threads;  // clients: of the programs that say it
     Nanos started_at = 0, crashed_at = 0;
+    struct Guard {  // of a client that a test has added; all are set, or none
+        std::function<void(client::ClientOptions&)> configure;
+        Task start;     // on the loop, instead of Vfs::start()
+        Task on_crash;  // while `vfs` still exists
+    } guard;
 };
 
 class Cluster {
@@ -116,6 +121,8 @@ public:
     Process* of(uint64_t id);       // null: nobody
     std::vector<std::string> metad_addresses() const;
 
+    // One beyond clients(), which is not started yet.
+    Process& add_client(const std::string& name, Process::Guard guard);
     void start(Process& process);
     // power: the machine loses power; else only the process dies.
     void crash(Process& process, bool power);
