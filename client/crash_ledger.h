@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // CrashLedger: what a new client must know after this one has crashed (U3), in memory that outlives
-// the process: open handles, lock holders, and a copy of the records of Losses. It has no file data.
+// the process: open handles, lock holders, and the records of Losses. It has no file data.
 //
 // Each fact is recorded before the request is answered, and removed once it has ceased to hold. So
 // a crash can report the loss of a change whose commit was under way, but never hide one. A record

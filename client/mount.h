@@ -24,7 +24,6 @@
 #include "client/ops/names.h"
 #include "client/ops/salvage.h"
 #include "client/ops/space.h"
-#include "client/ops/view_files.h"
 #include "client/ops/xattrs.h"
 #include "common/rpc/lanes.h"
 

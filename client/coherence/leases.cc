@@ -120,6 +120,9 @@ void Leases::need_alone(const InodePtr& inode, StatusDone refused, Alone run) {
                 return end();
             }
             inode->exclusive_began = true;
+            // Our own change must not look like another client's (Pages::check_unleased).
+            if (inode->held && inode->pages.unleased_version == inode->held->attr.data_version)
+                inode->pages.unleased_version.reset();
             if (inode->held) return run(flushed, end);
             end();
             refused(Status(Errc::io, "the lease has ended"));

@@ -13,7 +13,6 @@ namespace lumeofs::client {
 void Opens::count(const Handle& file) {
     ++handles;
     if (file.writer) ++writers;
-    if (file.writer) last_writer = file.id;
     if (file.may_map()) ++mappers;
     if (file.executes()) ++execution.handles;
     if (file.cached) ++cached;

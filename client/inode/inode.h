@@ -58,7 +58,6 @@ struct Opens {
     Attr attr;                      // as last known, for an open that brings no lease
     bool cacheable = false;         // its read lease may outlast the last close
     bool created = false;           // by a handle that is still open
-    HandleId last_writer = 0;       // it may be closed
     bool was_read = false;
     bool was_appended = false;  // through a handle that is closed
     bool reopened = false;      // and then opened for appending again
@@ -172,6 +171,7 @@ struct Inode {
     std::unique_ptr<Held> held;  // while the lease is held, or taken again
     Unwritten unwritten;
     Writers writers;
+    HandleId last_writer = 0;  // that was opened; it may be closed
     KernelPages pages;
     PageBatch page_batch;
 

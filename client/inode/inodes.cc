@@ -128,7 +128,7 @@ HandlePtr Inodes::handle(HandleId id) const {
 }
 
 bool Inodes::any_unwritten() const {
-    return losses_.has_marks() ||
+    return !losses_.marks().empty() ||
            std::ranges::any_of(inodes_, [](const auto& entry) { return entry.second->dirty(); });
 }
 

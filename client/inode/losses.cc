@@ -19,6 +19,8 @@ using Record = std::pair<LossKey, LossEntry>;
 
 std::vector<Record> copy_of(const LossTable::Range& range) { return {range.begin(), range.end()}; }
 
+uint64_t serial_of(const Losses::Counts& counts) { return counts.of_data + counts.of_names; }
+
 bool is_lack_of_space(Errc error) { return error == Errc::nospc || error == Errc::dquot; }
 
 bool stops(const LossEntry& fence, Losses::Act act) {
@@ -33,6 +35,8 @@ bool stops(const LossEntry& fence, Losses::Act act) {
 }
 
 uint8_t flags_of(const Handle& file) { return file.may_map() ? 0 : LossEntry::kWriteOnly; }
+
+bool has_name(const Handle& file) { return !file.inode->held || file.inode->held->attr.nlink > 0; }
 
 Status dead_handle() { return {Errc::io, "the session was ended"}; }
 
@@ -63,19 +67,24 @@ void Losses::logged_creation(const Caller& caller,
 void Losses::buffered(const Caller& caller, const Handle& file, bool appends) {
     if (caller.recovers) return;
     const LossKind kind = appends ? LossKind::appends : LossKind::data;
-    exposed_.put({kind, file.ino, file.id, 0, file.author.value_or(caller.author)},
-                 {.flags = flags_of(file), .number = file.inode->last_change()});
+    // It writes a whole file, as after mkstemp(3), instead of updating one.
+    const bool is_output = file.may_map() && has_name(file) &&
+                           (file.flags & (OpenMode::kExclusive | OpenMode::kTruncate)) != 0;
+    exposed_.put(
+        {kind, file.ino, file.id, is_output ? file.opener : 0, file.author.value_or(caller.author)},
+        {.flags = has_name(file) ? flags_of(file) : uint8_t{0},
+         .number = file.inode->last_change()});
 }
 
 void Losses::closed(const Handle& file) {
-    const bool has_name = !file.inode->held || file.inode->held->attr.nlink > 0;
     for (const LossKind kind : kExposures) {
         for (const auto& [key, entry] : copy_of(exposed_.of(kind, file.ino))) {
             if (key.handle != file.id) continue;
             const LossKey unreportable{kind, key.ino, 0, key.thread, key.author};
             const LossEntry* earlier = exposed_.find(unreportable);
             const uint64_t number = std::max(entry.number, earlier ? earlier->number : 0);
-            if (has_name || kind == LossKind::names) exposed_.put(unreportable, {.number = number});
+            if (has_name(file) || kind == LossKind::names)
+                exposed_.put(unreportable, {.number = number});
             exposed_.erase(key);
         }
     }
@@ -161,8 +170,8 @@ void Losses::lose_all() {
     if (!inodes.empty()) fail_barriers(Errc::io);
 }
 
-// A program that has a file open for reading too is taken to check its calls, as databases do: its
-// fence would keep it from recovering.
+// A database must be able to recover, so a read-write handle fences nobody if it updates its file,
+// and only for as long as its opener runs if it writes a whole one.
 void Losses::lose(const LossKey& exposure, uint8_t flags, Errc error, uint64_t foreign_version) {
     const InodeId ino = exposure.ino;
     const bool of_names = exposure.kind == LossKind::names, is_closed = exposure.handle == 0;
@@ -170,8 +179,11 @@ void Losses::lose(const LossKey& exposure, uint8_t flags, Errc error, uint64_t f
     const bool may_go_unnoticed = is_closed || (flags & LossEntry::kWriteOnly) != 0;
     if (may_go_unnoticed)
         raise_fence({LossKind::fence, ino, exposure.handle, 0, exposure.author}, cause, error);
+    if (!may_go_unnoticed && !of_names && exposure.thread != 0)
+        raise_fence(
+            {LossKind::fence, ino, exposure.handle, exposure.thread, exposure.author}, 0, error);
     put_error({LossKind::sync_error, ino}, cause, of_names ? Errc::io : error);
-    if (exposure.thread != 0)
+    if (of_names && exposure.thread != 0)
         put_error({LossKind::sync_error, {}, 0, exposure.thread}, cause, Errc::io);
     if (of_names) return;
     if (is_closed) put_error({LossKind::open_error, ino}, 0, error);
@@ -330,10 +342,13 @@ Status Losses::tell_barrier(const Caller& caller) {
         lost_.put(told, {});
         return lost_earlier(last->error);
     }
-    // A lack of space must not stop `lumeofs rm -r`, which begins with a barrier.
-    for (const auto& [key, fence] : lost_.of(LossKind::fence)) {
-        const bool is_concerned = key.author.uid == uid || binds(key.author, caller.author);
-        if (is_concerned && stops(fence, Act::remove)) return lost_earlier(fence.error);
+    // A lack of space comes last: `lumeofs rm -r` goes on after it, so it must hide no other loss.
+    for (const Act act : {Act::remove, Act::rename}) {
+        for (const auto& [key, fence] : lost_.of(LossKind::fence)) {
+            const bool is_concerned =
+                uid == 0 || key.author.uid == uid || binds(key.author, caller.author);
+            if (is_concerned && stops(fence, act)) return lost_earlier(fence.error);
+        }
     }
     return {};
 }
@@ -352,7 +367,7 @@ Status Losses::check_unmount() const {
 
 // --- marks
 
-// A database that goes on writing must still learn from its next fsync that earlier blocks are lost.
+// A database that goes on writing must still learn of the lost blocks from its next fsync.
 void Losses::rewritten(InodeId ino, bool wholly) {
     if (lost_.all().empty()) return;
     if (wholly || !has_unaware_writer(ino)) forget_mark(ino);
@@ -425,9 +440,11 @@ void Losses::author_left(const Author& author, const Counts& seen) {
 // Another program may get the number.
 void Losses::forget_threads(const std::function<bool(int32_t)>& has_ended) {
     if (!has_ended) return;
-    lost_.erase_if(lost_.of(LossKind::sync_error, {}), [&](const auto& key, const auto&) {
-        return !is_unidentified(key.thread) && has_ended(key.thread);
-    });
+    const auto is_over = [&](const LossKey& key, const LossEntry&) {
+        return key.thread != 0 && !is_unidentified(key.thread) && has_ended(key.thread);
+    };
+    lost_.erase_if(lost_.of(LossKind::sync_error, {}), is_over);
+    lost_.erase_if(lost_.of(LossKind::fence), is_over);
 }
 
 // --- a successor

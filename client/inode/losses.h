@@ -66,7 +66,6 @@ public:
     Status admit(const Caller& caller, Act act, InodeId subject = {}, uint32_t inode_flags = 0);
     const LossEntry* mark_of(InodeId ino) const { return lost_.find({LossKind::mark, ino}); }
     bool is_marked(InodeId ino) const { return mark_of(ino) != nullptr; }
-    bool has_marks() const { return !marks().empty(); }
     bool has_fences() const { return !lost_.of(LossKind::fence).empty(); }
     // For a call that has waited for earlier changes since `before`.
     Status check_names_since(const Counts& before) const;
@@ -109,7 +108,6 @@ public:
     const Counts& counts() const { return counts_; }
 
 private:
-    static uint64_t serial_of(const Counts& counts) { return counts.of_data + counts.of_names; }
     using Fences = std::vector<std::pair<Author, LossEntry>>;
 
     const Fences& distinct_fences();

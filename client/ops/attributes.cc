@@ -124,8 +124,12 @@ void Attributes::setattr(const Caller& caller,
     if (attrs.atime || attrs.atime_now) atimes_.forget(ino);
     if (attrs.size || attrs.mtime_now) {
         const bool wholly = attrs.size.value_or(0) == 0;
-        done = [=, this, done = std::move(done)](const Result<Attr>& attr) {
-            if (attr) inodes_.losses().rewritten(ino, wholly);
+        done = [=, this, before = inodes_.losses().counts(), done = std::move(done)](
+                   const Result<Attr>& attr) {
+            Losses& losses = inodes_.losses();
+            if (attr) losses.rewritten(ino, wholly);
+            // Nothing from before the loss is left in it.
+            if (attr && attrs.size && wholly && losses.has_fences()) losses.created(ino, before);
             done(attr);
         };
     }
@@ -194,7 +198,7 @@ void Attributes::set_size(const Caller& caller,
 // this client dies. After the close it is a change like others: an fsync of anything covers it.
 bool Attributes::may_gather(const Caller& caller, const Inode& inode, const SetAttrs& attrs) const {
     const bool ours = leases_.may_write_now(inode) && !inode.lease.shared();
-    const bool is_written = inodes_.handle(inode.opens.last_writer) && !inode.opens.maybe_closed;
+    const bool is_written = inodes_.handle(inode.last_writer) && !inode.opens.maybe_closed;
     if (!ours || !is_written || caller.check || !inode.held->attr_known) return false;
     if (!inode.opens.created && !changes_.acks().allowed().sole_writer) return false;
     const bool only_times = !attrs.mode && !attrs.uid && !attrs.gid;
@@ -212,7 +216,7 @@ void Attributes::gather(const Caller& caller, const InodePtr& inode, const SetAt
     if (attrs.mtime) gathered.mtime = attrs.mtime;
     inode->held->changed(meta_.cluster_now());
     inode->unwritten.touch();
-    const HandlePtr writer = inodes_.handle(inode->opens.last_writer);
+    const HandlePtr writer = inodes_.handle(inode->last_writer);
     inodes_.losses().buffered(caller, *writer, false);
     flusher_.account(inode);
 }

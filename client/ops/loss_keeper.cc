@@ -114,7 +114,8 @@ void LossKeeper::look_for(const FenceStatus& fence) {
         group.is_asked = false;
         if (name) group.name = *name;
         if (!name) inodes_.losses().author_left(fence.author, seen);
-        if ((!name && !fence.binds_all) || std::exchange(group.is_logged, true)) return;
+        const bool stands = std::ranges::count(fences(), fence.author, &FenceStatus::author) > 0;
+        if (!stands || std::exchange(group.is_logged, true)) return;
         FenceStatus named = fence;
         named.group = group.name;
         LFS_LOG(

@@ -216,6 +216,7 @@ void OpenFiles::add_handle(const InodePtr& inode,
     if (inode->opens.handles == 0) inode->pages.watched_size = inode->shown().size;
     const HandleId id = inodes_.open_handle(file);
     inode->opens.count(*file);
+    if (file->writer) inode->last_writer = id;
     if (created.exposed_by_opener) {
         const InodeId dir = names_.cache().leased_under(file->ino);
         inodes_.losses().logged_creation(caller, *file, dir, names_.log().position_of(file->ino));
@@ -323,7 +324,10 @@ void OpenFiles::create(const Caller& caller,
             // Opened by name like open(2) does it; devices and pipes are the kernel's business.
             return done(S_ISDIR(answer.reply.attr->mode) ? Errc::isdir : Errc::exist);
         }
-        const uint32_t rest = existed ? flags : flags & ~OpenMode::kTruncate;
+        // A new file needs no truncation, but Losses must know that the handle writes all of it.
+        const bool is_output = !existed && (flags & OpenMode::kTruncate) != 0;
+        const uint32_t rest =
+            is_output ? (flags & ~OpenMode::kTruncate) | OpenMode::kExclusive : flags;
         // Our own requests about this very inode may be under way, or have been carried out once
         // more since (they are repeated like this one), and have ended the lease that the answer
         // brings: then the file is opened by the book.
