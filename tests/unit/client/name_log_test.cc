@@ -463,7 +463,7 @@ TEST_CASE("a close that did not wait has its failure told by the next use of the
     SUBCASE("a sync of the mount, and a reader, leave the error to the others") {
         CHECK(namer.sync_all().code() == Errc::io);
         CHECK(namer.sync_all().is_ok());
-        ++namer.caller.uid;
+        namer.caller.author.uid = ++namer.caller.uid;
         CHECK(namer.sync_all().code() == Errc::io);
         CHECK(namer.open(file.attr.ino, 0).code() == Errc::io);
         const Opened again = *namer.open(file.attr.ino);

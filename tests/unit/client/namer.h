@@ -21,6 +21,9 @@ inline ClientOptions deferring(bool defers) {
 }
 
 struct Namer : TestClient {
+    struct Unstarted {};
+    Namer(Unstarted, Cluster& c, uint64_t seed, ClientOptions options)
+        : TestClient(c, seed, std::move(options)) {}
     explicit Namer(Cluster& c, uint64_t seed, bool defers = true)
         : Namer(c, seed, deferring(defers)) {}
     Namer(Cluster& c, uint64_t seed, ClientOptions options)

@@ -1,30 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // A mount passes between clients on a simulated cluster: in a live upgrade (U1, U2), and
-// after a crash (U3). The test plays the kernel and the guard.
-#include <cstdlib>
-#include <memory>
-#include <string>
-#include <vector>
-
-#include "client/crash_ledger.h"
-#include "client/drain.h"
-#include "client/mount.h"
-#include "client/state_transfer.h"
-#include "common/base/planted_bug.h"
-#include "tests/unit/client/fixture.h"
+// after a crash (U3).
+#include "tests/unit/handover/fixture.h"
 
 namespace lumeofs::client_test {
 namespace {
-
-constexpr int32_t kHolder = 77, kBystander = 88;
-const Bytes kOneByte{1};
-
-ClientOptions writing_back() {
-    ClientOptions options;
-    options.deferred = [] { return Deferred{true, true, true}; };
-    options.is_dying = [](int32_t pid) { return is_unidentified(pid); };
-    return options;
-}
 
 Errc lock_whole(TestClient& client, HandleId handle, LockType type = LockType::write) {
     const Lock lock{.owner = 1, .type = type, .pid = client.caller.pid};
@@ -32,113 +12,6 @@ Errc lock_whole(TestClient& client, HandleId handle, LockType type = LockType::w
         .wait<Lock>([&](auto done) { client.vfs->lock({}, handle, lock, LockWish::once, done); })
         .code();
 }
-
-struct Succession {
-    explicit Succession(uint64_t seed = 1, size_t metads = 1) : cluster(seed, metads) {
-#if LUMEO_PLANTED_BUGS
-        set_planted_bug(std::getenv("LUMEO_BUG"));  // see tests/sim/PLANTED.md
-#endif
-        mount = new_client();
-        mount->start();
-        other.start();
-    }
-    std::unique_ptr<TestClient> new_client() {
-        auto client = std::make_unique<TestClient>(cluster, cluster.last_client, writing_back());
-        client->caller.pid = kBystander;
-        const auto sweep = [this, raw = client.get()](InodeId, const auto&, const Task& done) {
-            if (page.empty()) return raw->loop.post(done);
-            const Buffer bytes = Buffer::copy_of(View(std::exchange(page, {})));
-            const auto written = [this, done](const Result<uint64_t>& result) {
-                page_written = result.code();
-                done();
-            };
-            raw->vfs->write({}, mapped, 0, bytes, written, Append::no, Sync::none, Way::of_page);
-        };
-        client->vfs->set_kernel(sweep, [](InodeId, const auto&, const Task& done) { done(); });
-        return client;
-    }
-    // A program stores into the first byte of a mapping.
-    void store(HandleId handle, uint8_t value) {
-        const Result<ReadData> read = mount->wait<ReadData>([&](auto done) {
-            mount->vfs->read_pages({}, handle, {0, kBlockSize}, done);
-        });
-        REQUIRE(read.is_ok());
-        page.assign(read->parts.at(0).data(), read->parts.at(0).data() + kBlockSize);
-        page[0] = value;
-        mapped = handle;
-        if (ledger) ledger->note_pages(mount->vfs->parts().handle(handle)->ino);
-    }
-    Bytes elsewhere(InodeId ino) {
-        const HandleId handle = other.open(ino, 0)->handle;
-        Bytes all = *other.read(handle, 0, 1 << 20);
-        REQUIRE(other.close(handle).is_ok());
-        return all;
-    }
-    std::unique_ptr<TestClient> resumed(const wire::SavedClientT& state, Errc expected = Errc::ok) {
-        std::unique_ptr<TestClient> next = new_client();
-        StateTransfer transfer(*next->vfs);
-        transfer.resume(state);
-        REQUIRE(next->turn([&] { return transfer.outcome().has_value(); }));
-        REQUIRE(transfer.outcome()->code() == expected);
-        return next;
-    }
-
-    // --- live upgrade
-    wire::SavedClientT suspend() {
-        Drain drain(*mount->vfs);
-        drain.prepare();
-        REQUIRE(mount->turn([&] { return drain.is_prepared(); }));
-        for (const Nanos until = cluster.now() + kMinute; !drain.step().empty();) {
-            REQUIRE(cluster.now() < until);
-            cluster.run_for(kMillisecond);
-        }
-        wire::SavedMountT state;
-        state.client = std::make_unique<wire::SavedClientT>(StateTransfer(*mount->vfs).save());
-        mount->loop.pause();
-        return std::move(*wire::decode_saved_mount(wire::encode_local(state))->client);
-    }
-    void upgrade() { mount = resumed(suspend()); }
-    void take_back() {
-        StateTransfer(*mount->vfs).take_back();
-        Drain(*mount->vfs).cancel();
-        mount->loop.resume();
-    }
-
-    // --- crash
-    void start_ledger() {
-        records.clear();
-        ledger = std::make_unique<CrashLedger>(mount->loop, *mount->vfs, [this](size_t count) {
-            if (count > records_max) return std::span<CrashLedger::Record>();
-            records.resize(count);
-            return std::span(records);
-        });
-    }
-    Opened recorded(const std::string& name) {
-        Opened file = *mount->open(mount->written(name, pattern(1, 100'000)));
-        REQUIRE(mount->fsync(file.handle).is_ok());
-        ledger->opened(file.handle);
-        ledger->synced(file.attr.ino);
-        return file;
-    }
-    wire::SavedClientT crash() {
-        ledger.reset();
-        mount.reset();
-        return std::move(*CrashLedger::read(records));
-    }
-    Errc sync_all() {
-        return mount->status([&](auto done) { mount->vfs->sync_all({}, done); }).code();
-    }
-
-    Cluster cluster;
-    TestClient other{cluster, 2};
-    std::unique_ptr<TestClient> mount;
-    Bytes page;  // dirty in the kernel
-    HandleId mapped = 0;
-    std::optional<Errc> page_written;
-    std::vector<CrashLedger::Record> records;
-    size_t records_max = SIZE_MAX;
-    std::unique_ptr<CrashLedger> ledger;
-};
 
 void upgrade_with_faults(Succession& t, Prng& random) {
     const wire::SavedClientT state = t.suspend();
@@ -295,14 +168,14 @@ TEST_CASE("after a crash only the handles that may have lost data fail (U3)") {
     t.ledger->opened(closed.handle);
     const auto write = [&t](const Opened& file) {
         REQUIRE(t.mount->write(file.handle, 0, kOneByte).is_ok());
-        t.ledger->changed(file.attr.ino, kBystander);
+        t.ledger->used(file.attr.ino);
     };
     write(settled);
     t.cluster.run_for(kDirtyAgeMax + kSecond);
     write(dirty);
     write(closed);
     REQUIRE(t.mount->flush(closed.handle).is_ok());  // its release has not come yet
-    t.ledger->flushed(closed.attr.ino);
+    t.ledger->used(closed.attr.ino);
     t.mount = t.resumed(t.crash());
     for (const Opened& file : {clean, settled}) {
         CHECK(t.mount->write(file.handle, 1, kOneByte).is_ok());
@@ -326,11 +199,11 @@ TEST_CASE("a crash that loses directory changes is reported to the thread that m
     Succession t;
     t.start_ledger();
     const Opened file = t.recorded("f");
+    t.mount->caller.pid = kHolder;
     for (int i = 0; t.mount->vfs->status().changes_logged == 0; ++i) {
         REQUIRE(i < 100);  // the directory's lease comes after a few changes
         REQUIRE(t.mount->create(std::to_string(i)).is_ok());
     }
-    t.ledger->changed(kRootInode, kHolder);
     Errc expected = Errc::io;
     SUBCASE("before they are durable") {}
     SUBCASE("but not after") {
@@ -395,9 +268,8 @@ TEST_CASE("a dirty page survives a crash, but never overwrites another client's 
     }
     SUBCASE("only the crashed client has written") {
         REQUIRE(t.mount->write(file.handle, 2 * kBlockSize, kOneByte).is_ok());
-        t.ledger->changed(file.attr.ino, kBystander);
         REQUIRE(t.mount->fsync(file.handle).is_ok());
-        t.ledger->synced(file.attr.ino);
+        t.ledger->used(file.attr.ino);
         t.mount = t.resumed(t.crash());
         first = 7;
     }

@@ -197,7 +197,11 @@ TEST_CASE("shutdown: data that waits for a recovery directory fails a sync and a
 
 TEST_CASE("shutdown: a stop names a loss until it is accepted") {
     ShutdownSite site;
-    const auto writer = site.mount(), other = site.mount();
+    const auto other = site.mount();
+    ClientOptions fencing;
+    fencing.on_loss = OnLoss::mount;
+    const auto writer = std::make_unique<TestClient>(site, site.last_client, fencing);
+    writer->start();
     const InodeId ino = other->written("file", pattern(1, 100'000));
     const HandleId file = writer->open(ino, 1)->handle;
     REQUIRE(writer->write(file, 0, pattern(2, 100'000)).is_ok());
@@ -206,7 +210,7 @@ TEST_CASE("shutdown: a stop names a loss until it is accepted") {
     writer->join_again();
     REQUIRE(site.eventually([&] {
         const ClientStatus status = writer->vfs->status();
-        return status.writes_lost > 0 && status.recovery_pending == 0;
+        return !status.fences.empty() && status.recovery_pending == 0;
     }));
     site.set_stopped(true);
     CHECK_FALSE(site.is_ever_drained(5 * kSecond));

@@ -14,16 +14,14 @@ TEST_CASE_FIXTURE(Outage, "an error that close has reported also stops the file'
     cluster.fill_chunkds();
     cluster.run_for(3 * kSecond);
     REQUIRE(away.close(file.handle).code() == Errc::nospc);
-    cluster.run_for(kSecond);
-    SUBCASE("over a good file") {
-        CHECK(away.rename(kRootInode, "new", kRootInode, "data").code() == Errc::nospc);
-    }
-    SUBCASE("to a new name") {
-        const auto publish = [&](auto done) {
-            away.vfs->rename(
-                {}, kRootInode, "new", kRootInode, "final", wire::kRenameNoReplace, done);
-        };
-        CHECK(away.status(publish).code() == Errc::nospc);
+    const auto publish = [&](auto done) {
+        away.vfs->rename({}, kRootInode, "new", kRootInode, "final", wire::kRenameNoReplace, done);
+    };
+    // The mark names the cause only until it has moved into the cluster.
+    for (const Errc error : {Errc::nospc, Errc::io}) {
+        CHECK(away.rename(kRootInode, "new", kRootInode, "data").code() == error);
+        CHECK(away.status(publish).code() == error);
+        cluster.run_for(kSecond);
     }
     CHECK(holds("data", data_of_size(100)));
 }

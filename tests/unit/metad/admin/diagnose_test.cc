@@ -79,7 +79,9 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
          f.full_quotas = {1, {{"user 7", "--user 7", "2 of 2 inodes used"}}};
      }},
     {"DELETED_DATA_HELD",
-     [](Facts& f) { f.deleted_data.push_back({SessionId{7}, "web1:/mnt", 1, 100, true}); }},
+     [](Facts& f) {
+         f.deleted_data.push_back({SessionId{7}, "web1:/mnt", 1, 100, true});
+     }},
     {"SPACE_LOW", [](Facts& f) { f.chunkds[0].used_bytes *= 4; }},
     {"DISK_FAILED", [](Facts& f) { f.chunkds[0].disks.emplace_back().failed = true; }},
     {"DRAINING",
