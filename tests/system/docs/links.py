@@ -9,6 +9,12 @@ from collections import Counter
 from pathlib import PurePosixPath
 
 FENCED = re.compile(r"^ *```.*?^ *```", re.M | re.S)
+INDEXES = ("README.md", "docs/README.md")
+# Released programs name these pages in messages or manual pages, so they must stay.
+PRINTED = ["SECURITY.md", *(f"docs/{name}.md" for name in (
+    "BACKUP", "CONFIGURATION", "KUBERNETES", "MIGRATION", "MIRROR", "UPGRADE", "VIP", "VOLUMES"))]
+# Those of them that only point to the new place of their content.
+MOVED = ("docs/VIP.md",)
 
 
 def pages(tree):
@@ -74,7 +80,13 @@ def broken_page_names(tree, ignored=()):
 
 
 def unlisted_pages(tree):
-    listed = {target for target, _ in local_links("README.md", tree["README.md"])}
-    for path in pages(tree):
-        if posixpath.dirname(path) == "docs" and path not in listed:
-            yield f"README.md: no link to {path}"
+    """The README and the manual's index each link to every page."""
+    for index in INDEXES:
+        listed = {target for target, _ in local_links(index, tree[index])}
+        for path in pages(tree):
+            if posixpath.dirname(path) == "docs" and path not in {index, *listed, *MOVED}:
+                yield f"{index}: no link to {path}"
+
+
+def lost_printed_pages(tree):
+    yield from (f"no page {path}" for path in PRINTED if path not in tree)

@@ -8,6 +8,14 @@ from links import FENCED, pages
 
 GENERATED = " by tests/system/docs/run --write. -->\n"
 COMMON_OPTIONS = ("-h,--help", "--metads LIST", "--dir DIR", "--key FILE", "--json")
+USER_PAGE = re.compile(r"README.md|SECURITY.md|docs/(?!UPGRADE|MIGRATION|HAZARDS)[\w-]+.md")
+PAST = re.compile(r"\b(?:[Ff]ormat \d+|0\.[12]\.0|3cbf8ef|dbbb53f)\b")
+
+
+def history(tree):
+    """Cluster formats and old releases in pages that describe the present."""
+    for path in filter(USER_PAGE.fullmatch, tree):
+        yield from (f"{path}: only UPGRADE.md may name {name}" for name in PAST.findall(tree[path]))
 
 
 def introduction(page):
