@@ -87,6 +87,10 @@ constexpr PlantedBug kPlanted[] = {
     {"client.use_survives_lapse", 0, 3, "deployers,client-sleeps,format-2,-all"},
     {"client.rewrite_unmarked", 0, 1, "deployers,-all"},
     {"metad.stopped_grants_leases", 0, 1, "deployers,maintenance,-all"},
+    {"metad.stop_trusts_no_lease",
+     0,
+     1,
+     "maintenance,client-sleeps,cut-from-metads,sessions-live,-all"},
     {"metad.stored_exports_ignored", 0, 1, "deployers,maintenance,-all"},
     // Erasure coding.
     {"ns.job_is_unknown", 0, 5, "coding,kill,-all"},
