@@ -5,7 +5,6 @@
 
 #include <functional>
 #include <map>
-#include <ranges>
 
 #include "client/base/types.h"
 
@@ -59,6 +58,14 @@ struct LossEntry {
 class LossTable {
 public:
     using Records = std::map<LossKey, LossEntry>;
+    // Clang 14 cannot parse std::ranges::subrange.
+    struct Range {
+        Records::const_iterator first, last;
+
+        Records::const_iterator begin() const { return first; }
+        Records::const_iterator end() const { return last; }
+        bool empty() const { return first == last; }
+    };
     // A null entry: the record is gone.
     using Watcher = std::function<void(const LossKey&, const LossEntry*)>;
 
@@ -80,7 +87,7 @@ public:
         ++changes_;
         if (watcher_) watcher_(key, nullptr);
     }
-    template <typename Range, typename Predicate>
+    template <typename Predicate>
     void erase_if(const Range& range, Predicate is_over) {
         for (auto next = range.begin(); next != range.end();) {
             const auto& [key, entry] = *next++;
@@ -92,7 +99,6 @@ public:
         const auto found = records_.find(key);
         return found == records_.end() ? nullptr : &found->second;
     }
-    using Range = std::ranges::subrange<Records::const_iterator>;
     Range from(LossKind kind, InodeId ino) const { return between(kind, ino, InodeId{UINT64_MAX}); }
     Range of(LossKind kind) const { return from(kind, {}); }
     Range of(LossKind kind, InodeId ino) const {

@@ -237,7 +237,9 @@ bool Losses::binds(const Author& fenced, const Author& caller) const {
 const Losses::Fences& Losses::distinct_fences() {
     if (std::exchange(distinct_at_, lost_.changes()) == lost_.changes()) return distinct_;
     distinct_.clear();
-    for (const auto& [key, fence] : lost_.of(LossKind::fence)) {
+    for (const auto& record : lost_.of(LossKind::fence)) {
+        const LossKey& key = record.first;
+        const LossEntry& fence = record.second;
         const auto same = std::ranges::find_if(distinct_, [&](const auto& one) {
             return one.first == key.author && one.second.flags == fence.flags &&
                    one.second.error == fence.error;
@@ -417,6 +419,7 @@ std::vector<FenceStatus> Losses::fences() const {
         if (++status.count <= kInodesPerFence) status.inodes.push_back(key.ino);
     }
     std::vector<FenceStatus> all;
+    all.reserve(by_author.size());
     for (auto& [author, status] : by_author) all.push_back(std::move(status));
     return all;
 }

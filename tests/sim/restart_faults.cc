@@ -2,8 +2,8 @@
 #include "tests/sim/restart_faults.h"
 
 #include <algorithm>
-#include <ranges>
 #include <utility>
+#include <vector>
 
 #include "common/base/log.h"
 #include "metad/consensus/driver.h"
@@ -162,18 +162,21 @@ void RestartFaults::outage() {
 // It takes the newest names, and changes the mode of the newest files. Their contents stay.
 void RestartFaults::interfere() {
     host_.book.endanger(LossBook::Cause::any);
-    const auto newest = std::views::reverse | std::views::take(kConflictsTried);
+    const auto newest = [count = size_t{kConflictsTried}](const auto& all) {
+        return std::vector(all.rbegin(),
+                           all.rbegin() + static_cast<ptrdiff_t>(std::min(count, all.size())));
+    };
     const auto attempt = [this](const GuardedMount::Request& request) {
         if (random_.chance(2, 3)) other_.call(request, false, [](const Status&) {});
     };
-    for (const client::Location& name : host_.names | newest) {
+    for (const client::Location& name : newest(host_.names)) {
         attempt([name](client::Vfs& vfs, const client::StatusDone& done) {
             vfs.mkdir({.check = true}, name.parent, name.name, 0777, [done](const auto& made) {
                 done(made.status());
             });
         });
     }
-    for (const InodeId ino : host_.written | newest) {
+    for (const InodeId ino : newest(host_.written)) {
         attempt([ino](client::Vfs& vfs, const client::StatusDone& done) {
             client::SetAttrs attrs;
             attrs.mode = 0666;

@@ -83,7 +83,7 @@ struct Authors {
     // A new search has no pause before it. "left": the author has.
     std::string search(client::Author author, pid_t guard = 0) {
         auto once = std::make_unique<AuthorSearch>(loop, guard);
-        const auto name = await<std::string>(loop, [&](auto done) {
+        auto name = await<std::string>(loop, [&](auto done) {
             (*once)(author, [done](const auto& found) { done(found.value_or("left")); });
         });
         loop.run_and_wait([&] { once.reset(); });
