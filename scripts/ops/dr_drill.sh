@@ -29,6 +29,10 @@ await() {  # await WHAT COMMAND…
     done
 }
 seconds() { awk -v from="$began" -v to="$(date +%s.%N)" 'BEGIN { printf "%.1f", to - from }'; }
+writes_again() {  # a restore loses the load's unsynced changes, which fences this user
+    timeout 60 lumeofs sync --accept-loss "$mnt" || true
+    timeout 60 dd if="$work/manifest" of="$mnt/after" conv=fsync
+}
 has_files() { [ "$(wc -l <"$work/written")" -ge "$1" ]; }
 is_dead() { ! grep -qs . "/proc/$1"/task/*/cmdline && flock -n "$2/raft/lock" true; }
 # Files of up to 300 kB. Each is noted when it is durable.
@@ -71,7 +75,7 @@ began=$(date +%s.%N)
 "$here/restore_backup.sh" "$work/backups/latest" --dir "$cluster" >/dev/null
 say "restore seconds: $(seconds)"
 for number in 1 2 3; do lumeofs dev start "metad$number" --dir "$cluster" >/dev/null; done
-await "the existing mount" timeout 60 dd if="$work/manifest" of="$mnt/after" conv=fsync
+await "the existing mount" writes_again
 say "seconds until the existing mount writes again: $(seconds)"
 await "a healthy cluster" lumeofs dev healthy --dir "$cluster"
 say "seconds until healthy: $(seconds)"
