@@ -284,8 +284,10 @@ void Vfs::setattr(
         if (Status may = mount_->lost_locks.check(caller.pid); !may.is_ok()) return done(may);
         if (caller.waits()) mount_->attributes.setattr(caller, ino, counted, done);
     };
-    mount_->pages.before_setattr(
-        ino, attrs, [=, this] { mount_->holes.count_left(caller, ino, attrs, set); });
+    mount_->pages.before_setattr(ino, attrs, [=, this] {
+        const SetAttrs needed = mount_->attributes.without_same_size(caller, ino, attrs);
+        mount_->holes.count_left(caller, ino, needed, set);
+    });
 }
 
 void Vfs::statfs(Caller caller, InodeId ino, Done<StatFs> done) {

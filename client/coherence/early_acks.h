@@ -7,6 +7,8 @@
 //   A3  Nothing returns from memory while an earlier such call is over a second old.
 //   A4  A removal or truncation commits after the data of all files that were closed before it.
 //   A7  A file that this mount has synced is removed, renamed or replaced only by a commit.
+//   A8  Attributes that the commit of a new file's data would undo go with that commit, or behind
+//       it in the log. They never become durable before it, since an mtime ends the mark of A2.
 //
 // With `sole_writer`, a close after pure appends returns from memory too.
 // single-thread: the loop.

@@ -356,6 +356,7 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
     if (commit.announces) held.announced = held.mtime_committed = true;  // also if it is refused
     if (!commit.partial || !ok) changes.commit_covered(commit.covered);
     drop_gathered(held.gathered, commit.gathered);
+    if (!changes.dirty()) held.gathered = {};  // the rest was logged behind this commit
     // The next try after a refusal needs the lease: a later commit gives it back.
     const bool refused = code == Errc::io && changes.chunks.refused(commit.said.written);
     if (refused) changes.touch();  // metad has yet to hear of the other chunks
@@ -430,6 +431,8 @@ void Flusher::record_error(Inode& inode, const Status& status) {
     last_failure_ = status.code();
     inodes_.losses().lose_data(inode, to_posix(status, "write-back").code());
     inode.unwritten.failed();
+    // With the size and time of its source, a damaged copy would pass rsync's next check.
+    if (inode.held) inode.held->gathered.mtime.reset();
 }
 
 // There were chunks for it, but no room in them. The leader drops them, with what was written

@@ -21,12 +21,30 @@ bool is_plain(const Attr& was, const SetAttrs& attrs) {
            !attrs.size && !attrs.flags && !attrs.atime_now && !attrs.mtime_now;
 }
 
+bool sets_permissions(const SetAttrs& attrs) { return attrs.mode || attrs.uid || attrs.gid; }
+
+SetAttrs with_present(SetAttrs attrs, FileTime now) {
+    if (std::exchange(attrs.atime_now, false)) attrs.atime = now;
+    if (std::exchange(attrs.mtime_now, false)) attrs.mtime = now;
+    return attrs;
+}
+
+void add_gathered(SetAttrs& gathered, const SetAttrs& attrs) {
+    if (attrs.mode) gathered.mode = *attrs.mode & 07777;
+    if (attrs.uid) gathered.uid = attrs.uid;
+    if (attrs.gid) gathered.gid = attrs.gid;
+    if (attrs.atime) gathered.atime = attrs.atime;
+    if (attrs.mtime) gathered.mtime = attrs.mtime;
+}
+
 // The commit of earlier writes sets the mtime and what was gathered, and clears set-id bits.
 bool must_follow_data(const Inode& inode, const SetAttrs& attrs) {
     if (!inode.dirty()) return false;
     const Held* held = inode.held.get();
-    return held == nullptr || !held->attr_known || held->gathered != SetAttrs{} || attrs.mtime ||
-           !is_plain(held->attr, attrs);
+    if (held == nullptr || !held->attr_known || attrs.mtime || !is_plain(held->attr, attrs))
+        return true;
+    const bool only_mode = !attrs.uid && !attrs.gid && !attrs.atime;
+    return only_mode ? sets_permissions(held->gathered) : held->gathered != SetAttrs{};
 }
 
 }  // namespace
@@ -137,19 +155,67 @@ void Attributes::setattr(const Caller& caller,
     const InodePtr inode = inodes_.find(ino);
     if (!inode) return set(caller, ino, attrs, std::move(done));
     if (may_gather(caller, *inode, attrs)) {
-        gather(caller, inode, attrs);
+        gather(inode, attrs);
+        inodes_.losses().buffered(caller, *inodes_.handle(inode->last_writer), false);
         return done(inode->shown());
     }
+    if (inode->opens.maybe_closed) flusher_.skip_empty_commit(*inode);
     // The leader checks a change of owner against the committed size.
     if (!must_follow_data(*inode, attrs) &&
         (!inode->dirty() || changes_.quotas().may_gather(caller, *inode, attrs)))
         return set(caller, ino, attrs, std::move(done));
+    if (may_join_data(caller, *inode, attrs)) return join_data(caller, inode, attrs, done);
     ++inode->opens.pending;
     flusher_.flush(inode, [=, this](const Status&) {
         --inode->opens.pending;
         if (inode->lost) return done(Status(Errc::io, "the session was ended"));
         set(caller, ino, attrs, done);
     });
+}
+
+// The change could be logged, but the first commit of the file's data would undo it (A8).
+bool Attributes::may_join_data(const Caller& caller,
+                               const Inode& inode,
+                               const SetAttrs& attrs) const {
+    const Unwritten& changes = inode.unwritten;
+    if (changes.mark() != PendingMark::in_force && !changes.is_all_in_log()) return false;
+    if (!inode.dirty() || !inode.lease.writes() || !leases_.knows_attr(inode) || inode.exclusive ||
+        !inode.waiters.empty() || inodes_.losses().is_marked(inode.ino))
+        return false;
+    return is_plain(inode.held->attr, with_present(attrs, {})) &&
+           changes_.would_log(caller, to_wire(inode.ino, attrs)) &&
+           changes_.quotas().may_gather(caller, inode, attrs);
+}
+
+void Attributes::join_data(const Caller& caller,
+                           const InodePtr& inode,
+                           const SetAttrs& attrs,
+                           const Done<Attr>& done) {
+    const SetAttrs plain = with_present(attrs, FileTime::of(meta_.cluster_now()));
+    if (inode->unwritten.is_all_in_log()) {
+        if (!planted_bug("client.attributes_outlive_data")) names_.log().rest_on(inode->ino);
+        return set(caller, inode->ino, plain, [=](const Result<Attr>& attr) {
+            if (!attr || !inode->held || !inode->unwritten.is_all_in_log()) return done(attr);
+            add_gathered(inode->held->gathered, plain);  // shown until the commit is answered
+            done(inode->shown());
+        });
+    }
+    // It can be lost only with the data, whose exposure therefore stands for both.
+    gather(inode, plain);
+    done(inode->shown());
+}
+
+SetAttrs Attributes::without_same_size(const Caller& caller,
+                                       InodeId ino,
+                                       const SetAttrs& attrs) const {
+    const InodePtr inode = attrs.size && !attrs.data_pending ? inodes_.find(ino) : nullptr;
+    if (!inode || !inode->held || inode->held->size != *attrs.size ||
+        (inode->held->attr.flags & InodeFlags::kReservesTail) != 0)
+        return attrs;
+    SetAttrs times = attrs;
+    times.size.reset();
+    times.mtime_now |= !times.mtime;
+    return may_join_data(caller, *inode, times) ? times : attrs;
 }
 
 // It follows the files that were closed before it, and the name log (A4).
@@ -195,29 +261,22 @@ void Attributes::set_size(const Caller& caller,
 // -p set mode, owner and times of each file before they close it. Nobody else sees the file without
 // taking our write lease, and so that commit, first. Mode and owner only as long as nothing of the
 // data is committed: a reader of bytes sees the mode that was set before they were written, even if
-// this client dies. After the close it is a change like others: an fsync of anything covers it.
+// this client dies.
 bool Attributes::may_gather(const Caller& caller, const Inode& inode, const SetAttrs& attrs) const {
     const bool ours = leases_.may_write_now(inode) && !inode.lease.shared();
     const bool is_written = inodes_.handle(inode.last_writer) && !inode.opens.maybe_closed;
     if (!ours || !is_written || caller.check || !inode.held->attr_known) return false;
     if (!inode.opens.created && !changes_.acks().allowed().sole_writer) return false;
-    const bool only_times = !attrs.mode && !attrs.uid && !attrs.gid;
-    if (!only_times && (inode.held->attr.size > 0 || inode.unwritten.committing())) return false;
+    if (sets_permissions(attrs) && (inode.held->attr.size > 0 || inode.unwritten.committing()))
+        return false;
     return is_plain(inode.held->attr, attrs) && changes_.quotas().may_gather(caller, inode, attrs);
 }
 
-void Attributes::gather(const Caller& caller, const InodePtr& inode, const SetAttrs& attrs) {
+void Attributes::gather(const InodePtr& inode, const SetAttrs& attrs) {
     changes_.quotas().charge_gathered(*inode, attrs);
-    SetAttrs& gathered = inode->held->gathered;
-    if (attrs.mode) gathered.mode = *attrs.mode & 07777;
-    if (attrs.uid) gathered.uid = attrs.uid;
-    if (attrs.gid) gathered.gid = attrs.gid;
-    if (attrs.atime) gathered.atime = attrs.atime;
-    if (attrs.mtime) gathered.mtime = attrs.mtime;
+    add_gathered(inode->held->gathered, attrs);
     inode->held->changed(meta_.cluster_now());
     inode->unwritten.touch();
-    const HandlePtr writer = inodes_.handle(inode->last_writer);
-    inodes_.losses().buffered(caller, *writer, false);
     flusher_.account(inode);
 }
 

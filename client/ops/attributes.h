@@ -37,6 +37,8 @@ public:
 
     void getattr(const Caller& caller, InodeId ino, Done<Attr> done);
     void setattr(const Caller& caller, InodeId ino, const SetAttrs& attrs, Done<Attr> done);
+    // Truncating a new file to its present size only sets its times.
+    SetAttrs without_same_size(const Caller& caller, InodeId ino, const SetAttrs& attrs) const;
     // For a caller whose kernel has not checked for him.
     void check_open(const Caller& caller, InodeId ino, uint32_t flags, StatusDone done);
     // If the root lacks `wanted_bytes`, the leader first waits for deleted data to be freed.
@@ -73,7 +75,12 @@ private:
                 const SetAttrs& attrs,
                 Done<Attr> done);
     bool may_gather(const Caller& caller, const Inode& inode, const SetAttrs& attrs) const;
-    void gather(const Caller& caller, const InodePtr& inode, const SetAttrs& attrs);
+    void gather(const InodePtr& inode, const SetAttrs& attrs);
+    bool may_join_data(const Caller& caller, const Inode& inode, const SetAttrs& attrs) const;
+    void join_data(const Caller& caller,
+                   const InodePtr& inode,
+                   const SetAttrs& attrs,
+                   const Done<Attr>& done);
 
     MetaClient& meta_;
     KnownNames& names_;

@@ -212,6 +212,12 @@ bool Changes::may_log(const Caller& caller) const {
     return names_.counts(caller) && acks_.may_log_names();
 }
 
+bool Changes::would_log(const Caller& caller, const wire::SetAttrT& op) const {
+    Change change{caller, {}, {}};
+    change.op.Set(wire::SetAttrT(op));
+    return may_log(caller) && plan_of(change).has_value();
+}
+
 std::optional<LogPlan> Changes::plan_of(const Change& change) const {
     const NameCache& cache = names_.cache();
     std::optional<LogPlan> plan = plan_change(cache, change.op);

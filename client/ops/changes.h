@@ -52,6 +52,7 @@ public:
 
     EarlyAcks& acks() const { return acks_; }
     LogQuotas& quotas() const { return quotas_; }
+    bool would_log(const Caller& caller, const wire::SetAttrT& op) const;
     bool logs_acls_of(const Caller& caller, InodeId ino) const {
         return may_log(caller) && directories_.logs_acls() && names_.cache().cover(ino);
     }

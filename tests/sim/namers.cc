@@ -16,6 +16,7 @@ namespace {
 constexpr Nanos kNothingLandsAfter = 60 * kSecond;  // that a dead client has sent
 constexpr uint64_t kNamesEach = 3;                  // of a writer, in one directory
 constexpr uint64_t kStepsPerParentMode = 40;
+const FileTime kTimeOfCopies = FileTime::of(kSecond);
 
 Nanos time_below(Prng& random, Nanos most) {
     return static_cast<Nanos>(random.below(static_cast<uint64_t>(most)));
@@ -185,10 +186,39 @@ private:
         const auto written = [=, this](const auto&) {
             kernel_.changed(ino);
             history_->end();
-            vfs_.close_descriptor({}, handle, 1, then("close", [this](const auto&) { go_on(); }));
+            const auto closed = [=, this](const auto&) {
+                if (random_.chance(1, 2)) return go_on();
+                loop_.after(time_below(random_, 2 * kMillisecond), [=, this] { set_time(ino); });
+            };
+            vfs_.close_descriptor({}, handle, 1, then("close", closed));
         };
         begin([&](State& next) { next.files.at(ino).size = size; });
         vfs_.write({}, handle, 0, Buffer::copy_of(Bytes(size, 7)), then("write", written, release));
+    }
+
+    // As rsync does. Nothing writes the file afterwards.
+    void set_time(InodeId ino) {
+        if (losses() != losses_) return recover();
+        client::SetAttrs attrs;
+        attrs.mtime = kTimeOfCopies;
+        const auto next = [=, this](const auto& attr) {
+            dated_.insert(ino);
+            check_time(*attr);
+            kernel_.changed(ino);
+            go_on();
+        };
+        vfs_.setattr({}, ino, 0, attrs, then("utimes", next));
+    }
+
+    void check_time(const client::Attr& attr) {
+        const bool has_time = attr.mtime == kTimeOfCopies;
+        if (!has_time && dated_.contains(attr.ino) && losses() == losses_)
+            fail("A8: its data has undone the time that was set later", attr);
+        const bool is_marked =
+            (attr.flags & (InodeFlags::kDataPending | InodeFlags::kLostData)) != 0 ||
+            vfs_.parts().losses().is_marked(attr.ino);
+        if (has_time && attr.size == 0 && !is_marked && losses() == losses_)
+            fail("A8: it has its time, but neither its data nor a mark", attr);
     }
 
     void set_mode(InodeId ino, const Task& unlock) {
@@ -287,6 +317,7 @@ private:
         const auto told = [=, this](const auto& attr) {
             const auto was = fields_of(shown, clocks_agree()),
                        is = fields_of(*attr, clocks_agree());
+            check_time(*attr);
             if (losses() == losses_ && was != is)
                 fail(fmt::format("N4: {} was shown, and the leader has {}", was, is), shown);
             go_on();
@@ -311,6 +342,7 @@ private:
     void recover() {
         doing = "recovering";
         losses_ = losses();
+        dated_.clear();
         const auto missing = std::ranges::find(all_.directories_, InodeId{});
         if (missing == all_.directories_.end()) {
             // The root tells of a lost nest, once.
@@ -342,6 +374,7 @@ private:
         const Name name{all_.directories_[at / kNamesEach],
                         fmt::format("{:c}{}", static_cast<char>('A' + client_), at % kNamesEach)};
         vfs_.lookup(asks_leader(), name.first, name.second, [=, this](const auto& attr) mutable {
+            if (attr) check_time(*attr);
             if (attr) found.names[name] = attr->ino;
             if (attr) found.files[attr->ino] = file_of(*attr);
             if (attr && (attr->flags & InodeFlags::kLostData) != 0) marked_.insert(attr->ino);
@@ -369,7 +402,8 @@ private:
     std::optional<Name> next_;
     uint64_t losses_ = 0;
     std::set<InodeId> marked_;
-    Nanos newest_ = 0;  // birth that its host has seen
+    std::set<InodeId> dated_;  // since the last loss
+    Nanos newest_ = 0;         // birth that its host has seen
 };
 
 class Namers::Watcher {

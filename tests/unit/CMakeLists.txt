@@ -171,6 +171,7 @@ lumeo_planted(outage client.shared_directory_logged metad.seen_directory_private
     FILE "*acknowledgement_test.cc")
 lumeo_planted(outage client.overwrite_unannounced ns.changes_uncounted metad.stall_extends_recall
     client.overwrites_unsettled FILE "*buffered_data_test.cc")
+lumeo_planted(outage client.attributes_outlive_data FILE "*late_attributes_test.cc")
 lumeo_unit(handover handover MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(handover client.drain_keeps_pages client.drain_keeps_data client.handover_drops_locks
     client.take_back_reuses_numbers client.restart_ignores_writers client.ledger_forgets_locks

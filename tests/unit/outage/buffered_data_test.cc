@@ -49,9 +49,11 @@ TEST_CASE_FIXTURE(Outage,
         REQUIRE(away.write(file.handle, chunk * kChunkSize, data_of_size(9'000)).is_ok());
     REQUIRE(away.close(file.handle).is_ok());
     SetAttrs times;
-    times.mtime = file.attr.mtime;
-    CHECK_FALSE(away.set(file.attr.ino, times).is_ok());
+    times.mtime = FileTime::of(kDay);
+    CHECK(away.set(file.attr.ino, times).is_ok());  // it joins the data (A8)
     reconnect();
+    CHECK_FALSE(away.set(file.attr.ino, times).is_ok());
+    CHECK(stat("d/f")->mtime != times.mtime);
     CHECK(other.open(file.attr.ino, 0).code() == Errc::io);
     CHECK(other.list(stat("lost+found-1000/d")->ino).size() == 1);
 }
