@@ -131,7 +131,7 @@ Status spawn_daemon(const DevDaemon& daemon) {
     }
     std::vector<std::string> words = daemon.arguments;
     words.insert(words.begin(), own_directory() + "/" + daemon.program);
-    LFS_ASSIGN(const pid_t pid, start_program({words, daemon.log_file}));
+    LFS_ASSIGN(const pid_t pid, start_program({words, daemon.log_file, true}));
     if (!write_whole_file(daemon.pid_file, std::to_string(pid) + "\n")) {
         end_process(pid, kSecond);
         return Status(Errc::io, "cannot write " + daemon.pid_file);

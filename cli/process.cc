@@ -64,6 +64,7 @@ Result<pid_t> start_program(const Program& program) {
     posix_spawn_file_actions_addopen(&files, 1, log.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0644);
     posix_spawn_file_actions_adddup2(&files, 1, 2);
     posix_spawn_file_actions_addclosefrom_np(&files, 3);
+    if (program.is_daemon) posix_spawn_file_actions_addchdir_np(&files, "/");
     posix_spawnattr_t attributes;
     posix_spawnattr_init(&attributes);
     sigset_t none, all;

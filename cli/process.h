@@ -18,6 +18,7 @@ namespace lumeofs::cli {
 struct Program {
     std::vector<std::string> arguments;  // [0] is the path of the program
     std::string log_file;                // stdout and stderr are appended; "" = /dev/null
+    bool is_daemon = false;              // it runs in /, so that it keeps no mount busy
 };
 
 // Starts it in the background (own session, stdin from /dev/null).

@@ -99,6 +99,7 @@ def test_the_advice_for_a_local_cluster_starts_its_daemons():
         until(lambda: [name for name, _ in advice()] == stopped)
     for name, place in advice():
         sh(f"bin/lumeofs dev start {name} --dir {place}")
+        sh(f'test "$(readlink /proc/$(cat {place}/{name}.pid)/cwd)" = /')
     until(lambda: [name for name, _ in advice()] == ["chunkd1"])
 
 
