@@ -67,6 +67,10 @@ ApiAnswer loss_error(const std::string& path, int error) {
         message += "; " + fences[i]["text"].text();
     if (fences.size() > kFencesNamed) message += "; `lumeofs status` lists more";
     std::string next = "see the log of lumeofs-fuse; lumeofs file info INODE shows the path";
+    if (error == ENOSPC && figures["recovery_pending"].number() > 0) {
+        message += "; the mount keeps data in memory until lost+found-UID has room for it";
+        next = "free some space, and run lumeofs sync " + shell_word(path);
+    }
     if (!fences.empty())
         next += "; to go on, as that user or root: lumeofs sync --accept-loss " + shell_word(path);
     return api_error(500, "lost", message, next);
