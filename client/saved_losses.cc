@@ -88,7 +88,7 @@ void restore_losses(const wire::SavedClientT& state, Losses* losses) {
     const wire::SavedLossesT& saved = *state.losses;
     restore_older_fields(saved, has_crashed, losses);
     for (const auto& one : saved.records) {
-        if (one->kind == 0 || one->kind > static_cast<uint8_t>(LossKind::barrier_told)) continue;
+        if (one->kind == 0 || one->kind > static_cast<uint8_t>(LossKind::refusal)) continue;
         const auto kind = static_cast<LossKind>(one->kind);
         losses->restore({kind, InodeId{one->ino}, one->handle, one->thread, {one->group, one->uid}},
                         {one->flags, static_cast<Errc>(one->errc), one->number});

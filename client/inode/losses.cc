@@ -13,6 +13,7 @@ namespace {
 constexpr size_t kLossRecordsMax = size_t{256} * 1024;
 constexpr size_t kCreationsNoted = size_t{256} * 1024;
 constexpr size_t kInodesPerFence = 10;
+constexpr uint32_t kStoppingRenames = InodeFlags::kLostData | InodeFlags::kIncomplete;
 constexpr LossKind kExposures[] = {LossKind::names, LossKind::data, LossKind::appends};
 
 using Record = std::pair<LossKey, LossEntry>;
@@ -29,9 +30,16 @@ bool stops(const LossEntry& fence, Losses::Act act) {
         case Losses::Act::create: return fence.has(LossEntry::kOfNames);
         case Losses::Act::remove:
             return !is_lack_of_space(fence.error) || planted_bug("client.full_volume_fenced");
-        case Losses::Act::rename: break;
+        case Losses::Act::rename:
+        case Losses::Act::read: break;
     }
     return true;
+}
+
+bool binds(OnLoss policy, const Author& fenced, const Author& caller) {
+    if (policy == OnLoss::mount || planted_bug("client.fence_binds_all_users")) return true;
+    if (fenced.group == 0 || caller.group == 0) return fenced.uid == caller.uid;
+    return fenced.group == caller.group && (fenced.uid == caller.uid || fenced.uid == 0);
 }
 
 uint8_t flags_of(const Handle& file) { return file.may_map() ? 0 : LossEntry::kWriteOnly; }
@@ -39,6 +47,10 @@ uint8_t flags_of(const Handle& file) { return file.may_map() ? 0 : LossEntry::kW
 bool has_name(const Handle& file) { return !file.inode->held || file.inode->held->attr.nlink > 0; }
 
 Status dead_handle() { return {Errc::io, "the session was ended"}; }
+
+Status marked_file(Errc error) {
+    return {error, "the file has lost data; write it anew, or `touch` it"};
+}
 
 Status lost_earlier(Errc error) { return {error, "earlier changes were lost"}; }
 
@@ -67,13 +79,9 @@ void Losses::logged_creation(const Caller& caller,
 void Losses::buffered(const Caller& caller, const Handle& file, bool appends) {
     if (caller.recovers) return;
     const LossKind kind = appends ? LossKind::appends : LossKind::data;
-    // It writes a whole file, as after mkstemp(3), instead of updating one.
-    const bool is_output = file.may_map() && has_name(file) &&
-                           (file.flags & (OpenMode::kExclusive | OpenMode::kTruncate)) != 0;
-    exposed_.put(
-        {kind, file.ino, file.id, is_output ? file.opener : 0, file.author.value_or(caller.author)},
-        {.flags = has_name(file) ? flags_of(file) : uint8_t{0},
-         .number = file.inode->last_change()});
+    exposed_.put({kind, file.ino, file.id, 0, file.author.value_or(caller.author)},
+                 {.flags = has_name(file) ? flags_of(file) : uint8_t{0},
+                  .number = file.inode->last_change()});
 }
 
 void Losses::closed(const Handle& file) {
@@ -170,8 +178,7 @@ void Losses::lose_all() {
     if (!inodes.empty()) fail_barriers(Errc::io);
 }
 
-// A database must be able to recover, so a read-write handle fences nobody if it updates its file,
-// and only for as long as its opener runs if it writes a whole one.
+// A database must be able to recover, so a read-write handle that is still open fences nobody.
 void Losses::lose(const LossKey& exposure, uint8_t flags, Errc error, uint64_t foreign_version) {
     const InodeId ino = exposure.ino;
     const bool of_names = exposure.kind == LossKind::names, is_closed = exposure.handle == 0;
@@ -179,11 +186,8 @@ void Losses::lose(const LossKey& exposure, uint8_t flags, Errc error, uint64_t f
     const bool may_go_unnoticed = is_closed || (flags & LossEntry::kWriteOnly) != 0;
     if (may_go_unnoticed)
         raise_fence({LossKind::fence, ino, exposure.handle, 0, exposure.author}, cause, error);
-    if (!may_go_unnoticed && !of_names && exposure.thread != 0)
-        raise_fence(
-            {LossKind::fence, ino, exposure.handle, exposure.thread, exposure.author}, 0, error);
     put_error({LossKind::sync_error, ino}, cause, of_names ? Errc::io : error);
-    if (of_names && exposure.thread != 0)
+    if (exposure.thread != 0)
         put_error({LossKind::sync_error, {}, 0, exposure.thread}, cause, Errc::io);
     if (of_names) return;
     if (is_closed) put_error({LossKind::open_error, ino}, 0, error);
@@ -197,7 +201,7 @@ void Losses::lose(const LossKey& exposure, uint8_t flags, Errc error, uint64_t f
 
 void Losses::raise_fence(const LossKey& key, uint8_t flags, Errc error) {
     if (policy_ == OnLoss::go_on || planted_bug("client.loss_fences_nobody")) return;
-    if (!has_fences()) created_after_.clear();
+    if (!has(LossKind::fence)) created_after_.clear();
     LossEntry fence{flags, error, serial_of(counts_)};
     if (const LossEntry* earlier = lost_.find(key)) {
         if (earlier->has(LossEntry::kOfNames)) fence.flags |= LossEntry::kOfNames;
@@ -227,12 +231,6 @@ void Losses::fail_barriers(Errc error) {
 
 // --- the rule
 
-bool Losses::binds(const Author& fenced, const Author& caller) const {
-    if (policy_ == OnLoss::mount || planted_bug("client.fence_binds_all_users")) return true;
-    if (fenced.group == 0 || caller.group == 0) return fenced.uid == caller.uid;
-    return fenced.group == caller.group && (fenced.uid == caller.uid || fenced.uid == 0);
-}
-
 // There is a record for each inode, and one user's large loss must not slow all others down.
 const Losses::Fences& Losses::distinct_fences() {
     if (std::exchange(distinct_at_, lost_.changes()) == lost_.changes()) return distinct_;
@@ -258,7 +256,15 @@ Status Losses::admit(const Caller& caller, Act act, InodeId subject, uint32_t in
     const LossEntry* mark = mark_of(subject);
     if (act == Act::rename && mark && !planted_bug("client.marked_file_renamed")) {
         ++counts_.late_errors;
-        return {mark->error, "the file has lost data; write it anew, or `touch` it"};
+        refused(caller, subject, inode_flags);
+        return marked_file(mark->error);
+    }
+    if (act == Act::read) {
+        const LossKey refusal{.kind = LossKind::refusal, .ino = subject, .author = caller.author};
+        if (!mark && (inode_flags & kStoppingRenames) == 0) lost_.erase(refusal);
+        if (planted_bug("client.marked_file_copied")) return {};
+        if (lost_.find(refusal)) return marked_file(Errc::io);
+        if (!mark && (inode_flags & InodeFlags::kLostData) == 0) return {};
     }
     uint64_t spared = 0;  // the fences of this many losses
     if (act == Act::remove) {
@@ -267,11 +273,17 @@ Status Losses::admit(const Caller& caller, Act act, InodeId subject, uint32_t in
             spared = found->second + 1;
     }
     for (const auto& [author, fence] : distinct_fences()) {
-        if (fence.number < spared || !stops(fence, act) || !binds(author, caller.author)) continue;
-        ++counts_.late_errors;
+        if (fence.number < spared || !stops(fence, act) || !binds(policy_, author, caller.author))
+            continue;
+        if (act != Act::read) ++counts_.late_errors;
         return {Errc::io, "earlier changes were lost; see `lumeofs sync --accept-loss`"};
     }
     return {};
+}
+
+void Losses::refused(const Caller& caller, InodeId subject, uint32_t inode_flags) {
+    if (!is_marked(subject) && (inode_flags & kStoppingRenames) == 0) return;
+    put_error({.kind = LossKind::refusal, .ino = subject, .author = caller.author}, 0, Errc::io);
 }
 
 Status Losses::check_names_since(const Counts& before) const {
@@ -348,7 +360,7 @@ Status Losses::tell_barrier(const Caller& caller) {
     for (const Act act : {Act::remove, Act::rename}) {
         for (const auto& [key, fence] : lost_.of(LossKind::fence)) {
             const bool is_concerned =
-                uid == 0 || key.author.uid == uid || binds(key.author, caller.author);
+                uid == 0 || key.author.uid == uid || binds(policy_, key.author, caller.author);
             if (is_concerned && stops(fence, act)) return lost_earlier(fence.error);
         }
     }
@@ -425,9 +437,11 @@ std::vector<FenceStatus> Losses::fences() const {
 }
 
 void Losses::accept(uint32_t uid) {
-    lost_.erase_if(lost_.of(LossKind::fence), [uid](const auto& key, const auto&) {
-        return uid == 0 || key.author.uid == uid;
-    });
+    for (const LossKind kind : {LossKind::fence, LossKind::refusal}) {
+        lost_.erase_if(lost_.of(kind), [uid](const auto& key, const auto&) {
+            return uid == 0 || key.author.uid == uid;
+        });
+    }
     if (lost_.find({LossKind::barrier_error}))
         lost_.put({.kind = LossKind::barrier_told, .author = {0, uid}}, {});
 }
@@ -444,10 +458,9 @@ void Losses::author_left(const Author& author, const Counts& seen) {
 void Losses::forget_threads(const std::function<bool(int32_t)>& has_ended) {
     if (!has_ended) return;
     const auto is_over = [&](const LossKey& key, const LossEntry&) {
-        return key.thread != 0 && !is_unidentified(key.thread) && has_ended(key.thread);
+        return !is_unidentified(key.thread) && has_ended(key.thread);
     };
     lost_.erase_if(lost_.of(LossKind::sync_error, {}), is_over);
-    lost_.erase_if(lost_.of(LossKind::fence), is_over);
 }
 
 // --- a successor

@@ -9,6 +9,8 @@
 //       link nothing. After a lost directory operation, the author can create nothing either.
 //   L4  A fence binds no other user, unless it is root's. It spares the removal of files that were
 //       created later, and a lack of space never stops a removal.
+//   L5  A copy has no mark. So a marked file cannot be opened for reading by an author who is
+//       fenced, or who has failed to rename or link it. Others can: databases recover from it.
 //
 // A failed write-back, a conflict after an outage and a crash all turn exposures into losses here.
 // Each kind of call then receives the error once: a reader does not use up that of an fsync.
@@ -32,6 +34,7 @@ public:
         create,
         remove,  // or truncate
         rename,  // or link
+        read,
     };
 
     struct Counts {
@@ -62,11 +65,13 @@ public:
     void lose_names(Errc error);  // the whole name log
     void lose_all();              // the records are those of a client that has crashed
 
-    // --- the rule. `subject` is the file that is removed or gets a name, if that is known.
+    // --- the rule. `subject` is the file that is removed, named or read, if that is known.
     Status admit(const Caller& caller, Act act, InodeId subject = {}, uint32_t inode_flags = 0);
+    // A rename or link has failed, here or at the leader.
+    void refused(const Caller& caller, InodeId subject, uint32_t inode_flags);
     const LossEntry* mark_of(InodeId ino) const { return lost_.find({LossKind::mark, ino}); }
     bool is_marked(InodeId ino) const { return mark_of(ino) != nullptr; }
-    bool has_fences() const { return !lost_.of(LossKind::fence).empty(); }
+    bool has(LossKind kind) const { return !lost_.of(kind).empty(); }
     // For a call that has waited for earlier changes since `before`.
     Status check_names_since(const Counts& before) const;
     Status check_data_since(const Counts& before) const;
@@ -111,7 +116,6 @@ private:
     using Fences = std::vector<std::pair<Author, LossEntry>>;
 
     const Fences& distinct_fences();
-    bool binds(const Author& fenced, const Author& caller) const;
     void lose(const LossKey& exposure, uint8_t flags, Errc error, uint64_t foreign_version);
     void raise_fence(const LossKey& key, uint8_t flags, Errc error);
     void set_reported(const Handle& file, bool is_reported);

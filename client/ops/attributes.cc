@@ -147,7 +147,8 @@ void Attributes::setattr(const Caller& caller,
             Losses& losses = inodes_.losses();
             if (attr) losses.rewritten(ino, wholly);
             // Nothing from before the loss is left in it.
-            if (attr && attrs.size && wholly && losses.has_fences()) losses.created(ino, before);
+            if (attr && attrs.size && wholly && losses.has(LossKind::fence))
+                losses.created(ino, before);
             done(attr);
         };
     }

@@ -33,7 +33,7 @@ void Changes::begin(const ChangePtr& change) {
         return change_view(meta_, names_, change->caller, change->op, change->done);
     }
     change->began = losses.counts();
-    if (change->op.AsMake() && losses.has_fences()) {
+    if (change->op.AsMake() && losses.has(LossKind::fence)) {
         change->done =
             [&losses, before = change->began, done = std::move(change->done)](MetaAnswer answer) {
                 if (answer.status.is_ok() && answer.reply.attr && !answer.reply.existed)
@@ -291,7 +291,28 @@ void Changes::commit(const ChangePtr& change) {
             done(std::move(answer));
         };
     }
+    if (act_of(change->op) == Losses::Act::rename) done = noting_refusal(*change, std::move(done));
     names_.change(change->caller, std::move(change->op), std::move(done));
+}
+
+// L5. The leader's error does not name the file.
+MetaDone Changes::noting_refusal(const Change& change, MetaDone done) {
+    const auto* rename = change.op.AsRename();
+    const InodeId ino{rename ? rename->parent : change.op.AsLink()->ino};
+    return [this,
+            ino,
+            name = rename ? rename->name : "",
+            caller = change.caller,
+            done = std::move(done)](MetaAnswer answer) {
+        if (answer.status.code() != Errc::io) return done(std::move(answer));
+        const MetaDone note =
+            [this, caller, done, status = answer.status](const MetaAnswer& found) {
+                if (const Result<Attr> attr = attr_of(found))
+                    inodes_.losses().refused(caller, attr->ino, attr->flags);
+                done({status, {}});
+            };
+        name.empty() ? names_.getattr({}, ino, note) : names_.lookup({}, ino, name, note);
+    };
 }
 
 // The cache and the log take it in one step. The caller finds both so.

@@ -114,6 +114,7 @@ private:
     void find_victim(const ChangePtr& change);
     void watch_for_bulk(Change& change);
     void commit(const ChangePtr& change);
+    MetaDone noting_refusal(const Change& change, MetaDone done);
     std::optional<LogPlan> plan_of(const Change& change) const;
     bool may_log(const Caller& caller) const;
     std::vector<InodeId> directories_of(const wire::MutationOpUnion& op) const;

@@ -56,10 +56,10 @@ void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Ope
     if ((flags & OpenMode::kInternal) == 0) {
         if (Status lost = inodes_.losses().tell_open(ino); !lost.is_ok()) return done(lost);
     }
-    if (inodes_.losses().was_open_at_loss(ino)) flags |= OpenMode::kAsStored;
+    const uint32_t as_stored = inodes_.losses().was_open_at_loss(ino) ? OpenMode::kAsStored : 0;
     const InodePtr inode = inodes_.obtain(ino);
     ++inode->opens.pending;
-    make_known(inode, flags, [=, this](const Status& status) {
+    make_known(inode, flags | as_stored, [=, this](const Status& status) {
         --inode->opens.pending;
         if (status.code() == Errc::no_session || inode->lost) {
             return open(caller, ino, flags, done);  // the next one
@@ -258,13 +258,27 @@ void OpenFiles::prepare(const HandlePtr& file, const Caller& caller, StatusDone 
         return attributes_.setattr(
             cutter, file->ino, cut, [done](const Result<Attr>& attr) { done(attr.status()); });
     }
+    if (!file->writer) return check_reader(*file, caller, done);
     const bool appends = (file->flags & OpenMode::kAppend) != 0;
     const uint32_t forbids = appends ? InodeFlags::kImmutable : InodeFlags::kProtected;
     const bool just_told =
         file->inode->opens.handles == 1 && (file->inode->shown().flags & forbids) == 0;
-    if (!file->writer || just_told) return done(Status());
+    if (just_told) return done(Status());
     attributes_.getattr(caller, file->ino, [=](const Result<Attr>& attr) {
         done(attr && (attr->flags & forbids) != 0 ? Status(Errc::perm) : attr.status());
+    });
+}
+
+// L5. The present flags are fetched only for a caller whom a mark would stop.
+void OpenFiles::check_reader(const Handle& file, const Caller& caller, const StatusDone& done) {
+    const bool is_exempt = (file.flags & (OpenMode::kAsStored | OpenMode::kInternal)) != 0;
+    Losses& losses = inodes_.losses();
+    if (is_exempt ||
+        losses.admit(caller, Losses::Act::read, file.ino, InodeFlags::kLostData).is_ok())
+        return done(Status());
+    attributes_.getattr(caller, file.ino, [=, &losses](const Result<Attr>& attr) {
+        done(attr ? losses.admit(caller, Losses::Act::read, attr->ino, attr->flags)
+                  : attr.status());
     });
 }
 
@@ -324,10 +338,7 @@ void OpenFiles::create(const Caller& caller,
             // Opened by name like open(2) does it; devices and pipes are the kernel's business.
             return done(S_ISDIR(answer.reply.attr->mode) ? Errc::isdir : Errc::exist);
         }
-        // A new file needs no truncation, but Losses must know that the handle writes all of it.
-        const bool is_output = !existed && (flags & OpenMode::kTruncate) != 0;
-        const uint32_t rest =
-            is_output ? (flags & ~OpenMode::kTruncate) | OpenMode::kExclusive : flags;
+        const uint32_t rest = existed ? flags : flags & ~OpenMode::kTruncate;
         // Our own requests about this very inode may be under way, or have been carried out once
         // more since (they are repeated like this one), and have ended the lease that the answer
         // brings: then the file is opened by the book.

@@ -87,6 +87,7 @@ private:
                     const MetaAnswer& created,
                     Done<Opened> done);
     void prepare(const HandlePtr& file, const Caller& caller, StatusDone done);
+    void check_reader(const Handle& file, const Caller& caller, const StatusDone& done);
     void close(const InodePtr& inode, bool may_linger);
     bool may_cache(const Inode& inode) const;
     void close_behind_log(const InodePtr& inode);

@@ -142,6 +142,7 @@ RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags) 
     facts.may_have_run = facts.runs_once && (request.unique & kIsResent) != 0;
     facts.depends_on_user = (changes && request.opcode != FUSE_WRITE) ||
                             request.opcode == FUSE_LISTXATTR || name.starts_with("system.lumeofs.");
+    facts.opens = request.opcode == FUSE_OPEN;
     // The author of a write is the file's opener.
     facts.has_author = (changes && request.opcode != FUSE_WRITE) ||
                        opens_for_writing(request, size) || request.opcode == FUSE_FSYNCDIR ||

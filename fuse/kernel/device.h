@@ -56,6 +56,7 @@ struct RawFacts {
     bool runs_once = false;             // any other change
     bool may_have_run = false;          // such a change that a crashed client had received
     bool waits_for_lock = false;
+    bool opens = false;
     bool depends_on_user = false;
     bool has_author = false;  // it can lead to a loss, or be fenced after one (client::Author)
     std::optional<bool> has_fsetid;

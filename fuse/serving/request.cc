@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <sys/statvfs.h>
 
+#include "client/mount.h"
 #include "common/base/log.h"
 #include "fuse/callers/callers.h"
 #include "fuse/callers/file_user_lookup.h"
@@ -24,6 +25,14 @@ struct Users {
     uid_t author;
 };
 
+// That of a reader matters only after a loss (L5).
+bool needs_author(Session& session) {
+    const client::Losses& losses = session.vfs().parts().losses();
+    return session.raw().has_author ||
+           (session.raw().opens &&
+            (losses.has(client::LossKind::fence) || losses.has(client::LossKind::refusal)));
+}
+
 // An export may begin to squash later. An unknown caller then counts as root, whom it confines.
 // With id mapping, a creation names the mapped user, but its author is that of the other requests.
 Users users_of(Session& session, const fuse_ctx& context) {
@@ -37,7 +46,7 @@ Users users_of(Session& session, const fuse_ctx& context) {
     const bool matters =
         !is_named && (squashes || facts.depends_on_user || (is_in_view && !facts.is_repeatable));
     static FileUserLookup users;
-    const auto real = matters || facts.has_author ? users.of(context.pid) : std::nullopt;
+    const auto real = matters || needs_author(session) ? users.of(context.pid) : std::nullopt;
     const uid_t author = real ? real->uid : kNobody;
     if (is_named) return {{context.uid, context.gid}, author};
     return {matters ? real.value_or(unknown) : FileUser{kNobody, kNoUid}, author};
@@ -68,7 +77,7 @@ Request::Request(Session& session, fuse_req_t req, const char* name)
     // With id mapping, one thread's requests name different users.
     caller_.pid = caller_id(context->pid, session.maps_ids() ? 0 : user.uid);
     caller_.author.uid = author;
-    if (GroupLookup* groups = facts_.has_author ? session.groups() : nullptr) {
+    if (GroupLookup* groups = needs_author(session) ? session.groups() : nullptr) {
         const std::optional<uint64_t> group = groups->known(caller_.pid);
         caller_.author.group = group.value_or(0);
         lacks_group_ = !group;

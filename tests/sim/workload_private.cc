@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "client/mount.h"
 #include "common/base/inode_flags.h"
 #include "common/base/log.h"
 #include "metad/namespace/records/sessions.h"
@@ -247,6 +248,7 @@ void Actor::rename_name(const std::string& name) {
     // R3 refuses only a marked file, or an empty one that a missing client may have been writing.
     const Step refused = [this, name, earlier = latest_dormancy(cluster_)] {
         doubt_.reset();
+        vfs().parts().losses().accept(0);  // so that it can still be read
         const Nanos dormancy = std::max(earlier, latest_dormancy(cluster_));
         vfs().lookup(
             {.check = true}, home_, name, want<client::Attr>([=, this](const client::Attr& attr) {

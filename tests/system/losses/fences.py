@@ -6,7 +6,7 @@ import signal
 from pathlib import Path
 
 from authors import FENCED, Author
-from jobs import NEW, OLD, Replace, replacement
+from jobs import NEW, OLD, Replace, python, replacement
 from lab import sh, until
 from mounts import Mount, kill
 
@@ -17,6 +17,7 @@ for number in range(40):
     os.pwrite(1, bytes(200_000), number << 20)
 os.write(2, b"ready\\n")
 os.read(0, 1)"""
+MOVE = python("import shutil; shutil.move('new', 'data')", "")
 
 
 def begin_replacement(author, mount, name, script=Replace.script):
@@ -72,6 +73,7 @@ def fence(*_):
     anna, ben = Author(60_001, "batch").log_in(), Author(60_002, "batch")
     here = lose_output(anna, mount, "job")
     is_stopped(anna, here)
+    anna.sh(here, "gzip new", FENCED, 1)
     goes_on(ben, here)
     if Author.top:
         goes_on(Author(anna.uid, "login"), here)
@@ -122,6 +124,13 @@ def policies(*_):
     goes_on(anna, here)
     anna.sh(here, "lumeofs sync .", "were lost", 1)
     anna.sh(here, "lumeofs sync .")
+
+    # Without a fence, a refused rename must not turn into a copy over its target.
+    status_names("FILES_INCOMPLETE", "/nobody/new")
+    for author, place in (ben, here), (Author(0, "mover"), "mnt/nobody"):
+        author.sh(place, "cat new >/dev/null")
+        author.sh(place, MOVE, FENCED, 1)
+    assert Path("mnt/nobody/data").read_bytes() == OLD
     mount.unmount()
 
     # Root's loss binds the users of its group, such as a service's workers.

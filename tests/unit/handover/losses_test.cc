@@ -218,18 +218,45 @@ TEST_CASE("a write-only file fences its writer unless a write or fsync reports t
 }
 
 // When its rename is refused, Python's shutil.move copies the file over the target.
-TEST_CASE("a temporary file that is open for reading too fences until its opener exits (L3)") {
-    for (const uint32_t how : {OpenMode::kExclusive, OpenMode::kTruncate}) {
-        CAPTURE(how);
+TEST_CASE("an author who has failed to rename or link a marked file cannot copy it (L5)") {
+    for (const Cause cause : kCauses) {
+        CAPTURE(cause);
         Losing t;
-        const Cause cause = how == OpenMode::kExclusive ? Cause::restart : Cause::write_back;
-        REQUIRE(t.close(t.lose_open_file(cause, kReadWrite | how)) == error_of(cause));
+        t.close(t.lose_open_file(cause, kReadWrite | OpenMode::kExclusive));
+        CHECK(t.publish(t.as(kAuthor)) == error_of(cause));
+        CHECK(t.mount->open(t.file, 0).code() == Errc::io);
         t.settle();
-        CHECK(t.refused(kAuthor) == kDestructive);
-        t.rewrite(t.as(kAuthor));
-        CHECK(t.mount->unlink(kRootInode, "new").is_ok());
-        t.mount->vfs->parts().losses().forget_threads([](int32_t) { return true; });
+        t.restart();
         CHECK(t.refused(kAuthor) == kNoCall);
+        CHECK(t.mount->open(t.file, 0).code() == Errc::io);
+        t.accept(kAuthor.uid);
+        CHECK(t.mount->open(t.file, 0).is_ok());
+
+        for (Namer* user : {&t.as(kColleague), &t.other}) {
+            CHECK(user->open(t.file, 0).is_ok());
+            const bool links = cause == Cause::conflict;
+            CHECK((links ? user->link(t.file, t.parent, "x").code() : t.publish(*user)) ==
+                  Errc::io);
+            CHECK(user->open(t.file, 0).code() == Errc::io);
+        }
+        REQUIRE(t.touch(t.other) == Errc::ok);
+        CHECK(t.mount->open(t.file, 0).is_ok());
+        CHECK(t.elsewhere(t.file) == pattern(1, kPiece));
+    }
+}
+
+TEST_CASE("a fenced author cannot copy a marked file (L5)") {
+    for (const Cause cause : causes(Cause::restart)) {
+        CAPTURE(cause);
+        Losing t;
+        t.close(t.lose_open_file(cause, kWriteOnly));
+        for (int i = 0; i < 2; ++i) CHECK(t.as(kAuthor).open(t.file, 0).code() == Errc::io);
+        t.settle();
+        CHECK(t.as(kAuthor).open(t.file, 0).code() == Errc::io);
+        CHECK(t.as(kAuthor).open(t.data, 0).is_ok());
+        CHECK(t.as(kColleague).open(t.file, 0).is_ok());
+        t.accept(kAuthor.uid);
+        CHECK(t.as(kAuthor).open(t.file, 0).is_ok());
     }
 }
 
