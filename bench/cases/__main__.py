@@ -13,14 +13,21 @@ from collections import defaultdict
 from ..prerequisites import require_packages
 from ..rig.commands import RUN_ERRORS, prepare
 from ..rig.settings import Hardware
-from . import caches, changes, classes, disks, growth, repair
+from . import caches, changes, classes, copies, disks, growth, repair
 from .support import Outcome, Site
 
 CASES = {
     case.__name__.replace("_", "-"): case
-    for topic in (changes, caches, growth, disks, repair, classes)
+    for topic in (changes, copies, caches, growth, disks, repair, classes)
     for case in topic.CASES
 }
+
+
+def program_names(text: str) -> tuple[str, ...]:
+    names = tuple(dict.fromkeys(text.split(",")))
+    if not set(names) <= set(copies.PROGRAMS):
+        raise argparse.ArgumentTypeError(f"choose from {', '.join(copies.PROGRAMS)}")
+    return names
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -34,6 +41,10 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--rounds", type=int, default=1, help="interleaved; judges the medians")
     parser.add_argument("--files", type=int, default=0, help="number of files, where it can vary")
     parser.add_argument("--tls", action="store_true", help="encrypt the connections")
+    parser.add_argument(
+        "--programs", type=program_names, default=(), metavar="NAME,...",
+        help=f"for copy-round-trips: any of {', '.join(copies.PROGRAMS)}; default: all",
+    )
     arguments = parser.parse_args()
     if unknown := set(arguments.names) - set(CASES):
         parser.error("unknown case: " + ", ".join(sorted(unknown)))
@@ -48,7 +59,7 @@ def run_cases(arguments: argparse.Namespace) -> bool:
     rounds: defaultdict[str, list[Outcome]] = defaultdict(list)
     for name in (arguments.names or list(CASES)) * arguments.rounds:
         print(name)
-        for one in CASES[name](Site(arguments.tls, arguments.files)):
+        for one in CASES[name](Site(arguments.tls, arguments.files, arguments.programs)):
             print(f"  {one.name}: {one.value:.5g}")
             rounds[f"{name}: {one.name}"].append(one)
     medians = {title: sorted(ones)[len(ones) // 2] for title, ones in rounds.items()}

@@ -41,6 +41,7 @@ Outcomes = Iterator[Outcome]
 class Site(NamedTuple):
     tls: bool
     files: int  # 0: each case's own number
+    programs: tuple[str, ...] = ()  # empty: all of a case
 
     @contextmanager
     def cluster(self, options: str = "", **hardware: Any) -> Iterator[LumeoFS]:
