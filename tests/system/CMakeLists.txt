@@ -65,6 +65,7 @@ lumeo_cluster_test(web 45 tests/system/web/run --one-look it_stays_at_home)
 lumeo_test(docs style NEEDS programs COMMAND tests/system/docs/run)
 lumeo_test(docs_site style COMMAND tests/system/docs/site Pages)
 lumeo_cluster_test(docs_search 5 tests/system/docs/site Search)
+lumeo_cluster_test(docs_tutorial 15 tests/system/docs/tutorial)
 
 if(TARGET lumeofs-csi)
     lumeo_cluster_test(csi 25 tests/system/csi/run identity volumes bad_input snapshots)
