@@ -13,8 +13,8 @@ INDEXES = ("README.md", "docs/README.md")
 # Released programs name these pages in messages or manual pages, so they must stay.
 PRINTED = ["SECURITY.md", *(f"docs/{name}.md" for name in (
     "BACKUP", "CONFIGURATION", "KUBERNETES", "MIGRATION", "MIRROR", "UPGRADE", "VIP", "VOLUMES"))]
-# Those of them that only point to the new place of their content.
-MOVED = ("docs/VIP.md",)
+# These only point to the new place of their content, for messages and comments that name them.
+MOVED = ("docs/RECOVERY.md", "docs/VIP.md")
 
 
 def pages(tree):
