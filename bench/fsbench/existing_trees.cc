@@ -61,8 +61,7 @@ void run_existing_trees(const Options& options, const std::string& root) {
     // Each workload has its own directory, so that none inherits leases from the one before.
     std::vector<FileSet> sets;
     for (const NamedChange& one : changes) {
-        const size_t count =
-            one.threads == 1 ? options.existing_files : (options.existing_files + 3) / 4;
+        const size_t count = options.existing_files * (one.threads == 1 ? 1 : 4);
         auto files = FileSet::in_directory_per_thread(root + '/' + one.name, one.threads, count);
         const Measurement made = measure(files.each(create), options.workload_seconds_max);
         if (made.errors > 0) fail("cannot create the files in " + root);

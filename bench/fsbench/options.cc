@@ -17,7 +17,7 @@ constexpr const char* kUsage = R"(usage: fsbench [OPTIONS] DIR
   --files N        files in the metadata workloads [4000]
   --ls N           entries in the listed directory [10000]
   --small N        4 KiB files [2000]
-  --existing N     files in each workload of the group "existing" [1000]
+  --existing N     files in each workload of the group "existing"; 4 N with 16 threads [1000]
   --size MIB       sequential data [1024]
   --rand N         random 4 KiB operations [8192]
   --append N       appends with fsync [1000]
