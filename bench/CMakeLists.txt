@@ -29,3 +29,5 @@ target_link_libraries(slow_disk PRIVATE PkgConfig::FUSE3)
 add_executable(slow_link EXCLUDE_FROM_ALL rig/slow_link.cc)
 add_executable(store_scale EXCLUDE_FROM_ALL rig/store_scale.cc)
 target_link_libraries(store_scale PRIVATE lumeo_store ${TCMALLOC_LIBRARY})
+
+lumeo_test(bench_tools unit COMMAND ${PYTEST} tests/bench)

@@ -5,9 +5,10 @@ import json
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from statistics import geometric_mean, median
+from statistics import median
 from typing import NamedTuple, cast
 
+from ..compare.means import means
 from ..compare.report import abbreviate, median_cell, throughputs
 from ..compare.results import Result, read_results
 from ..rig.records import Record
@@ -33,6 +34,8 @@ COMPARE_WORKLOADS = {
     "rm_rf": "rm -rf",
     "existing_create": "Create in an existing directory",
     "existing_append_close": "Append a line and close",
+    "rsync_new": "rsync into a new directory",
+    "rsync_existing": "rsync over an existing tree",
 }
 RIG_FIGURES = {
     "write": "Sequential write",
@@ -40,6 +43,7 @@ RIG_FIGURES = {
     "random read": "Random reads, cold",
     "untar": "Extract a tar archive",
     "cold read": "Read small files, cold",
+    "mean of the programs": "Mean of the programs",
 }
 
 
@@ -69,22 +73,10 @@ def system_names(labels: Iterable[str]) -> dict[str, str]:
     return {label: name if names.count(name) == 1 else label for label, name in zip(ordered, names)}
 
 
-def mean_rows(rows: list[Row], systems: list[str], reference: str) -> Iterator[Row]:
-    """Covers the workloads that all systems finished. A _remount one would repeat a _cold one,
-    and the group "existing" would make the mean incomparable between releases."""
-    complete = [
-        row for row in rows
-        if "_remount" not in row.workload and not row.workload.startswith("existing_")
-        and all(name in row.cells and row.cells[name].value for name in systems)
-    ]
-    if not complete or reference not in systems:
-        return
-    cells = {}
-    for name in systems:
-        ratios = [row.cells[name].value / row.cells[reference].value for row in complete]
-        mean = geometric_mean(ratios)
-        cells[name] = Cell(mean, f"{mean:.2f}")
-    yield Row(f"Geometric mean of {len(complete)}", f"× {reference}", cells, True)
+def mean_rows(results: list[Result], names: dict[str, str], reference: str) -> Iterator[Row]:
+    for title, ratios in means(results, list(names), reference):
+        cells = {names[label]: Cell(ratio, f"{ratio:.2f}") for label, ratio in ratios.items()}
+        yield Row(title, f"× {names[reference]}", cells, True)
 
 
 def compare_section(results: list[Result], names: dict[str, str], reference: str) -> Section:
@@ -101,8 +93,7 @@ def compare_section(results: list[Result], names: dict[str, str], reference: str
         rows.append(Row(title, unit, cells, workload in COMPARE_WORKLOADS, workload))
     rank = {workload: number for number, workload in enumerate(COMPARE_WORKLOADS)}
     rows.sort(key=lambda row: rank.get(row.workload, len(rank)))
-    systems = list({names[result["label"]] for result in results})
-    return Section("Loopback", [*mean_rows(rows, systems, reference), *rows])
+    return Section("Loopback", [*mean_rows(results, names, reference), *rows])
 
 
 def rig_row(records: list[Record], names: dict[str, str]) -> Row:
@@ -147,6 +138,6 @@ def read_sections(paths: list[Path], reference: str) -> tuple[list[str], list[Se
             results += read_results(path)
     names = system_names(one["label"] for one in results)
     rig_names = system_names(one["label"] for one in records)
-    sections = [compare_section(results, names, names.get(reference, ""))] if results else []
+    sections = [compare_section(results, names, reference)] if results else []
     systems = list(dict.fromkeys([*names.values(), *rig_names.values()]))
     return systems, [*sections, *rig_sections(records, rig_names)]

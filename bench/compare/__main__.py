@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs fsbench on several file systems in interleaved rounds, and compares their medians."""
+"""Runs workloads on several file systems in interleaved rounds, and compares their medians."""
 
 import argparse
 import signal
@@ -9,7 +9,7 @@ from pathlib import Path
 
 from .report import Report
 from .results import read_results
-from .rounds import GROUPS, run_rounds
+from .rounds import GROUPS, PROGRAM_FILES, QUICK_PROGRAM_FILES, run_rounds
 from .targets import print_peers
 
 
@@ -43,6 +43,8 @@ def add_run_options(parser: argparse.ArgumentParser) -> None:
     add("--quick", action="store_true", help="small sizes, about a minute per target and round")
     add("--no-remount", action="store_true", help="never remount; cold reads may hit client caches")
     add("--fsbench", default="", help="further arguments for fsbench, as one string")
+    add("--program-files", type=int, default=0, metavar="N",
+        help=f"size of the group programs; 0: {PROGRAM_FILES}, with --quick {QUICK_PROGRAM_FILES}")
     add("--lock", default=lock, help="file to lock while measuring; empty for none")
     add("--hold", type=int, default=180, help="seconds until the lock is released between runs")
     add("--max-run", type=int, default=340, help="time limit of one group on one target, seconds")

@@ -20,10 +20,10 @@ def busy_and_total_ticks() -> tuple[int, int]:
     return user + nice + system + irq + softirq, sum(ticks)
 
 
-def wait_until_idle() -> float:
+def wait_until_idle(seconds_max: float = IDLE_WAIT_SECONDS) -> float:
     """Waits for the previous run's deletions and write-back. Returns the remaining load, 0 to 1."""
     os.sync()
-    deadline = time.monotonic() + IDLE_WAIT_SECONDS
+    deadline = time.monotonic() + seconds_max
     while True:
         busy_before, total_before = busy_and_total_ticks()
         time.sleep(SAMPLE_SECONDS)

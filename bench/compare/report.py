@@ -5,6 +5,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable
 from statistics import median
 
+from .means import means
 from .results import Result
 
 
@@ -73,6 +74,7 @@ DETAILS: dict[str, Callable[[list[Result]], str]] = {
 
 class Report:
     def __init__(self, results: list[Result], order: str = "") -> None:
+        self.results = results
         self.units = {result["w"]: result["unit"] for result in results}
         self.targets = list(dict.fromkeys(result["label"] for result in results))
         if order:
@@ -91,11 +93,20 @@ class Report:
         ratio = f" (ratio to {reference})" if has_reference else ""
         title = f"Median of the rounds{ratio}; higher is better."
         print_table(title, ["workload", "unit", *self.targets], rows)
+        self.print_means(reference)
         for (workload, name), rounds in self.rounds.items():
             errors = sum(result["errors"] for result in rounds)
             timeout = ", timed out" if timed_out(rounds) else ""
             if errors or timeout:
                 print(f"! {name} {workload}: {errors} errors{timeout}\n")
+
+    def print_means(self, reference: str) -> None:
+        rows = [
+            [title, *(f"{ratios[name]:.2f}" for name in self.targets)]
+            for title, ratios in means(self.results, self.targets, reference)
+        ]
+        if rows:
+            print_table(f"Geometric means of the ratios to {reference}.", ["", *self.targets], rows)
 
     def print_details(self) -> None:
         for title, cell in DETAILS.items():

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs fsbench in interleaved rounds, and appends its results to a file."""
+"""Runs the workloads in interleaved rounds, and appends their results to a file."""
 
 import argparse
 import json
@@ -11,11 +11,13 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from ..prerequisites import BUILD_BIN, build, require_packages
+from ..programs.catalog import PACKAGES
 from .machine import MachineLock, wait_until_idle
 from .results import read_results
 from .targets import Target, parse_target
 
-GROUPS = ("meta", "small", "data", "real", "existing")
+GROUPS = ("meta", "small", "data", "real", "existing", "programs")
+PROGRAM_FILES, QUICK_PROGRAM_FILES = 2000, 300
 
 
 class Run(NamedTuple):
@@ -35,6 +37,8 @@ def pending_runs(options: argparse.Namespace) -> Iterator[Run]:
     groups = options.groups.split(",")
     if not set(groups) <= set(GROUPS):
         raise ValueError(f"--groups takes a subset of {','.join(GROUPS)}")
+    if options.program_files < 0:
+        raise ValueError("--program-files must not be negative")
     options.out.touch()
     done = {(r.get("round"), r.get("group"), r["label"]) for r in read_results(options.out)}
     for number in range(options.first_round, options.first_round + options.rounds):
@@ -46,28 +50,31 @@ def pending_runs(options: argparse.Namespace) -> Iterator[Run]:
                     yield Run(number, group, target)
 
 
-def fsbench_command(options: argparse.Namespace, run: Run) -> list[str]:
-    command = [str(BUILD_BIN / "fsbench"), "--label", run.target.name, "--groups", run.group]
-    if options.quick:
-        command.append("--quick")
-    command += shlex.split(options.fsbench)
+def group_command(options: argparse.Namespace, run: Run) -> list[str]:
+    if run.group == "programs":
+        files = options.program_files or (QUICK_PROGRAM_FILES if options.quick else PROGRAM_FILES)
+        command = [sys.executable, "-P", "-m", "bench.compare.programs", "--files", str(files)]
+    else:
+        command = [str(BUILD_BIN / "fsbench"), "--groups", run.group]
+        command += (["--quick"] if options.quick else []) + shlex.split(options.fsbench)
+    command += ["--label", run.target.name]
     if run.target.remount_command and not options.no_remount:
         command += ["--remount", run.target.remount_command]
     return [*command, str(run.target.directory)]
 
 
 def execute(options: argparse.Namespace, run: Run) -> bool:
-    """Returns False if --max-run stopped fsbench. Its finished workloads are still recorded."""
+    """Returns False if --max-run stopped the group. Its finished workloads are still recorded."""
     background_load = wait_until_idle()
     started = time.time()
     try:
-        output = subprocess.check_output(fsbench_command(options, run), timeout=options.max_run)
+        output = subprocess.check_output(group_command(options, run), timeout=options.max_run)
         finished = True
     except subprocess.TimeoutExpired as timeout:
         output, finished = timeout.output or b"", False
     except subprocess.CalledProcessError as error:
         # A failed remount may have exposed the underlying directory to all later runs.
-        raise RuntimeError(f"{run}: fsbench exited with {error.returncode}") from None
+        raise RuntimeError(f"{run}: exited with {error.returncode}") from None
     lines = output.split(b"\n")[:-1]
     context = dict(round=run.round, group=run.group, bg=round(background_load, 3), at=int(started))
     with options.out.open("a") as results:
@@ -81,7 +88,10 @@ def run_rounds(options: argparse.Namespace) -> None:
     runs = list(pending_runs(options))
     if any(run.group == "real" for run in runs):
         require_packages({"git": "git", "tar": "tar"})
-    build("fsbench")
+    if any(run.group == "programs" for run in runs):
+        require_packages(PACKAGES)
+    if any(run.group != "programs" for run in runs):
+        build("fsbench")
     lock = MachineLock(options.lock, options.hold)
     for run in runs:
         with lock.held():

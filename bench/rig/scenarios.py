@@ -47,6 +47,7 @@ SCENARIOS = {
     ),
     "tree": scenario(SmallFiles, SmallFiles.tree, rtt_ms=2),
     "new-tree": scenario(SmallFiles, SmallFiles.new_tree, rtt_ms=2),
+    "programs": scenario(SmallFiles, SmallFiles.programs, rtt_ms=2, files=300),
     "round-trips": scenario(SmallFiles, SmallFiles.round_trips, rtt_ms=20, files=15),
     "sharing": scenario(Sharing, Sharing.sharing, clients=2, seconds=1.5),
     "many-readers": scenario(Sharing, Sharing.many_readers, clients=11, files=500),

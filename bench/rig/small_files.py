@@ -8,6 +8,9 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 
+from ..prerequisites import require_packages
+from ..programs.catalog import GROUP, PACKAGES, Job
+from ..programs.inputs import Inputs
 from .figures import Figure, Task, timed
 from .payload import DATA, write_durably
 from .sandbox import run
@@ -81,6 +84,21 @@ class SmallFiles(Workload):
             "git clone": partial(run, "git", "clone", "--no-local", repository, mount / "clone"),
         }.items():
             yield Figure(name, self.load.files / self.measure_with_drain(task), "files/s")
+
+    def programs(self) -> Iterator[Figure]:
+        """Real programs: rsync, unzip, copytree, git checkout, make, grep, an import and SQLite."""
+        require_packages(PACKAGES)
+        inputs = Inputs(self.rig.directory / "inputs", self.load.files)
+        mount = self.system.mounts[0]
+        jobs = {name: Job(program, inputs, mount / name) for name, program in GROUP.items()}
+        self.system.make_cold()
+        rates = []
+        for name, job in jobs.items():
+            job.warm_up()
+            rates.append(job.program.operations(inputs) / self.measure_with_drain(job.run))
+            job.verify()
+            yield Figure(name, rates[-1], job.program.unit)
+        yield Figure("mean of the programs", statistics.geometric_mean(rates), "ops/s")
 
     def round_trips(self) -> Iterator[Figure]:
         """Round trips per small file: its median latency divided by the round-trip time."""
