@@ -433,6 +433,8 @@ void OpenFiles::close(const InodePtr& inode, bool may_linger) {
     if (inode->lease.writes() && (inode->dirty() || inode->held->ends_with_commit())) {
         // A log that is opened for each line is written back once per kLinger.
         if (may_linger && inode->opens.reopened) return linger(inode);
+        // A stat or an open just after the close would wait for the commit that ends the lease.
+        if (may_linger && !inode->dirty() && !inode->lease.shared()) return linger(inode);
         if (may_linger && !inode->held->ends_with_commit() && flusher_.send_ahead(inode)) return;
         return leases_.wind_down(inode);
     }

@@ -52,6 +52,16 @@ TEST_CASE("a new file gets its size, times, mode and name without an answer of a
     }
 }
 
+TEST_CASE_FIXTURE(Copying, "a committed file is examined and reopened after its close at no cost") {
+    const Opened file = *away.create_in(kRootInode, "temporary");
+    REQUIRE(away.write(file.handle, 0, data_of_size(20'000)).is_ok());
+    REQUIRE(away.fsync(file.handle).is_ok());
+    away.cut_off();
+    REQUIRE(away.close(file.handle).is_ok());
+    CHECK(away.getattr(file.attr.ino)->size == 20'000);
+    CHECK(away.open(file.attr.ino, 0).is_ok());
+}
+
 TEST_CASE_FIXTURE(Copying, "a later write does not bring back the attributes of a copy (A8)") {
     const InodeId ino = closed_file(100);
     const HandleId handle = away.open(ino, 1)->handle;
