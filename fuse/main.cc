@@ -395,9 +395,10 @@ int run(MountOptions options, GuardLink& guard, GuardPacket& start) {
     AuthorSearch authors(loop, getppid());
     client_options.find_author = std::ref(authors);
     MountFlags flags(options, !is_first);
-    client_options.atime = [&flags](bool directory) { return atime_rule(flags.now(), directory); };
-    client_options.deferred = [&] { return deferred_by(flags.now(), options); };
     Session* mounted = nullptr;
+    const auto flags_now = [&] { return flags.at_request(mounted ? mounted->requests() : 0); };
+    client_options.atime = [&](bool directory) { return atime_rule(flags_now(), directory); };
+    client_options.deferred = [&] { return deferred_by(flags_now(), options); };
     connect_to_session(mounted, &client_options);
     std::unique_ptr<client::Vfs> vfs;
     const auto create = [&] {
@@ -410,7 +411,7 @@ int run(MountOptions options, GuardLink& guard, GuardPacket& start) {
     } else {
         loop.run_and_wait(create);
     }
-    Session session(loop, *vfs, options, guard);
+    Session session(loop, transport, *vfs, options, guard);
     loop.run_and_wait([&] { mounted = &session; });
     if (is_first) {
         started = started.is_ok() ? session.mount() : explained(started, options);

@@ -72,7 +72,7 @@ Status serve_mount(Cluster& cluster,
         vfs->start(done);
     });
     if (status.is_ok()) {
-        fusefs::Session session(loop, *vfs, options, guard);
+        fusefs::Session session(loop, cluster.transport(), *vfs, options, guard);
         status = session.mount();
         if (status.is_ok()) {
             serve_until_unmounted(session);

@@ -136,7 +136,9 @@ MountFlags::MountFlags(const MountOptions& options, bool is_mounted)
     if (const auto top = is_mounted ? mounted_on(mount_point_) : std::nullopt) flags_ = top->flags;
 }
 
-unsigned long MountFlags::now() {
+unsigned long MountFlags::at_request(uint64_t number) {
+    if (number == checked_at_) return flags_;
+    checked_at_ = number;
     pollfd changed = {table_ ? fileno(table_.get()) : -1, POLLPRI, 0};
     if (poll(&changed, 1, 0) != 1) return flags_;
     if (const auto top = mounted_on(mount_point_)) flags_ = top->flags;

@@ -25,12 +25,14 @@ Status remount_kernel(const MountOptions& options);
 class MountFlags {
 public:
     MountFlags(const MountOptions& options, bool is_mounted);
-    unsigned long now();
+    // Checks for a remount once for each number of a request, which must have been read already.
+    unsigned long at_request(uint64_t number);
 
 private:
     const std::string mount_point_;
     const std::unique_ptr<FILE, int (*)(FILE*)> table_;
     unsigned long flags_;
+    uint64_t checked_at_ = 0;
 };
 client::Atime atime_rule(unsigned long flags, bool directory);
 client::Deferred deferred_by(unsigned long flags, const MountOptions& options);

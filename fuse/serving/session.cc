@@ -42,8 +42,13 @@ constexpr int kRequestsAfterWrite = 2;  // the kernel may send the last bytes of
 
 }  // namespace
 
-Session::Session(RealLoop& loop, client::Vfs& vfs, const MountOptions& options, GuardLink& guard)
+Session::Session(RealLoop& loop,
+                 Transport& transport,
+                 client::Vfs& vfs,
+                 const MountOptions& options,
+                 GuardLink& guard)
     : loop_(loop),
+      transport_(transport),
       vfs_(vfs),
       options_(options),
       guard_(guard),
@@ -138,8 +143,22 @@ void Session::serve(const Task& usable) {
     });
 }
 
-// As long as there are requests; after some of them it goes to the end of the queue.
+// The messages that several requests cause leave together, in one system call for each server.
 void Session::receive() {
+    transport_.hold_sends(true);
+    receive_batch();
+    transport_.hold_sends(false);
+}
+
+bool Session::await_request() {
+    transport_.hold_sends(false);
+    const bool received = loop_.await(kLooksHere, [this] { return receive_one(); });
+    transport_.hold_sends(true);
+    return received;
+}
+
+// As long as there are requests; after some of them it goes to the end of the queue.
+void Session::receive_batch() {
     for (int i = 0; i < kRequestsPerTask; ++i) {
         if (copies_->is_receiving() || stopping_ || !serving_) return;
         if (bulk_credit_ > 0) {
@@ -151,7 +170,7 @@ void Session::receive() {
         }
         if (receive_one()) continue;
         const bool expected = i < kRequestsAwaited && lively_ && alone_ && under_way_.empty();
-        if (!expected || !loop_.await(kLooksHere, [this] { return receive_one(); })) return;
+        if (!expected || !await_request()) return;
     }
     loop_.post([this] { receive(); });
 }
@@ -208,6 +227,7 @@ void Session::dispatch(std::span<uint8_t> request) {
     raw_ = read_raw(*header, request.size(), init_flags_);
     if (raw_.may_have_run) return fail_request(fuse_session_fd(session_), header->unique);
     dispatched_ = request;
+    ++requests_;
     fuse_buf buffer = {};
     buffer.mem = header;
     buffer.size = header->len;
@@ -356,6 +376,7 @@ void Session::arrived(pid_t pid) {
 }
 
 void Session::watch(Request& request) {
+    loop_.expect(0);  // an earlier answer may have started the polling
     under_way_[request.raw()] = &request;
     if (request.facts().is_repeatable)
         repeatable_[request.raw()].assign(dispatched_.begin(), dispatched_.end());

@@ -53,7 +53,11 @@ public:
     // The buffer that libfuse gives read(2): the largest write and its header.
     static constexpr size_t kReceiveBytes = kMaxWriteBytes + 4096;
 
-    Session(RealLoop& loop, client::Vfs& vfs, const MountOptions& options, GuardLink& guard);
+    Session(RealLoop& loop,
+            Transport& transport,
+            client::Vfs& vfs,
+            const MountOptions& options,
+            GuardLink& guard);
     // Requires: it is unmounted, and none of its timers is due on a running loop.
     ~Session();
 
@@ -169,6 +173,7 @@ public:
     bool maps_ids() const { return init_flags_.maps_ids(); }
     const RawFacts& raw() const { return raw_; }     // of the request that is being dispatched
     View dispatched() const { return dispatched_; }  // its bytes
+    uint64_t requests() const { return requests_; }  // dispatched so far
     const MountOptions& options() const { return options_; }
     // The data of the write that is being dispatched, without a copy where it is large.
     Buffer take_write_data(const fuse_bufvec& data);
@@ -201,6 +206,8 @@ private:
     void start_kernel_caches(Task done);
     void lead_second_try(const RequestPtr& request, InodeId directory, Task then);
     void receive();
+    void receive_batch();
+    bool await_request();
     void prepare_buffer();
     bool receive_one();
     void end();
@@ -216,6 +223,7 @@ private:
     static ssize_t read_request(int fd, void* into, size_t size, void* session);
 
     RealLoop& loop_;
+    Transport& transport_;
     client::Vfs& vfs_;
     MountOptions options_;
     fuse_session* session_ = nullptr;
@@ -250,6 +258,7 @@ private:
     std::map<fuse_req_t, Bytes> repeatable_;          // those of them that a successor can repeat
     SignalledCalls signalled_{loop_, vfs_};
     View dispatched_;
+    uint64_t requests_ = 0;
     Timer unmount_timer_;
     bool quiet_ = false;    // nothing has come since the timer rang
     Nanos idle_since_ = 0;  // when the last one under way was answered
