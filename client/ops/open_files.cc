@@ -507,8 +507,9 @@ void OpenFiles::linger(const InodePtr& inode) {
     if (inode->opens.lingering) return;  // run_lingering() comes to it
     inode->opens.lingering = true;
     inode->opens.linger_until = loop_.now() + (inode->lease.held() ? kLinger : kGatherReleases);
-    // Those that are made in batches are released together, too.
-    if (inode->unwritten.goes_with_names())
+    // A series of files is released together. A single one may be handed over to another host.
+    const bool is_in_series = loop_.now() < std::exchange(series_until_, loop_.now() + kLinger);
+    if (is_in_series || inode->unwritten.goes_with_names())
         inode->opens.linger_until += kLinger - inode->opens.linger_until % kLinger;
     lingering_.emplace(inode->opens.linger_until, inode);
     if (lingering_.size() > kLingeringMax) return run_lingering();

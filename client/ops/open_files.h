@@ -110,6 +110,7 @@ private:
     SizeWatch sizes_{loop_, names_, inodes_, pages_};
     Nanos no_batches_until_ = 0;  // the leader has refused one
     bool lingers_ = true;
+    Nanos series_until_ = 0;                    // a close before then continues a series
     std::multimap<Nanos, InodePtr> lingering_;  // by when the leader is told of the close
     std::vector<InodePtr> to_release_;          // gathered for one Release
     bool gathering_ = false;

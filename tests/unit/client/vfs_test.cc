@@ -79,7 +79,7 @@ TEST_CASE("requests per operation (hops)") {
     CHECK(cost([&] { CHECK(client.close(file->handle).is_ok()); }) ==
           1);  // CommitWrite with release
 
-    cluster.run_for(10 * kMillisecond);
+    CHECK(cost([&] { cluster.run_for(110 * kMillisecond); }) == 1);    // the Release of a series
     CHECK(cost([&] { CHECK(client.lookup("large").is_ok()); }) == 0);  // known since it was made
     CHECK(cost([&] {
               CHECK(client
@@ -87,7 +87,7 @@ TEST_CASE("requests per operation (hops)") {
                             client.vfs->mkdir({}, kRootInode, "d", 0755, done);
                         })
                         .is_ok());
-          }) <= 2);  // and the Release of before
+          }) == 1);
     CHECK(cost([&] {
               CHECK(client
                         .status([&](StatusDone done) {
