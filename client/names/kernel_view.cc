@@ -23,11 +23,17 @@ Nanos KernelView::lend(Lent& lent, Nanos most, Nanos lease_until) {
     return time;
 }
 
-Nanos KernelView::lend_attr(InodeId ino, Nanos lease_until) {
-    if (!kernel_.forget_attr) return 0;
+Nanos KernelView::lend_attr(InodeId ino, Nanos lease_until, int32_t thread, Nanos most) {
+    const bool is_new_file = most == kTimeOfNewFile;
+    if (!kernel_.forget_attr || (is_new_file && loop_.now() < new_files_held_back_until_)) return 0;
     Lent& lent = inodes_[ino];
-    const Nanos time = lend(lent, kTime, lease_until);
-    if (time > 0) lent.attr_until = std::max(lent.attr_until, lent.told + time + kSettle);
+    const Nanos time = lend(lent, most, lease_until);
+    if (time == 0) return 0;
+    lent.attr_until = std::max(lent.attr_until, lent.told + time + kSettle);
+    if (std::exchange(lent.attr_thread, thread) != thread)
+        lent.others_attr_settled = lent.attr_settled;
+    lent.attr_settled = lent.told + kSettle;
+    lent.is_new_file = is_new_file;
     return time;
 }
 
@@ -84,9 +90,12 @@ void KernelView::hold_back_as(InodeId ino, InodeId other) {
         hold_back(ino, lent->second.held_back_until - loop_.now());
 }
 
-void KernelView::changes(InodeId ino) {
-    const auto lent = inodes_.find(ino);
-    if (lent != inodes_.end() && loop_.now() < lent->second.told + kSettle) forget_attr(ino);
+void KernelView::changes(InodeId ino, int32_t thread) {
+    const auto found = inodes_.find(ino);
+    if (found == inodes_.end()) return;
+    const Lent& lent = found->second;
+    const bool is_own = thread > 0 && thread == lent.attr_thread;
+    if (loop_.now() < (is_own ? lent.others_attr_settled : lent.attr_settled)) forget_attr(ino);
 }
 
 void KernelView::names_change(InodeId dir) {
@@ -110,6 +119,8 @@ void KernelView::take_back(InodeId ino, Task done) {
     if (std::exchange(lent.taken_back, true)) return;
     if (std::max(lent.attr_until, lent.names_until) > loop_.now()) hold_back(ino);
     const Nanos settled = planted_bug("client.late_answer_stays") ? 0 : lent.told + kSettle;
+    if (lent.is_new_file && settled > loop_.now())
+        new_files_held_back_until_ = loop_.now() + kHeldBack;
     loop_.at(settled, [this, ino] { give_order(ino); });
 }
 

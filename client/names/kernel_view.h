@@ -32,6 +32,8 @@ public:
     static constexpr Nanos kTime = kSecond;
     static constexpr Nanos kTimeToWaitOut = 50 * kMillisecond;  // of names that cannot be expired
     static constexpr Nanos kBusy = 100 * kMillisecond;  // since a change of ours in the directory
+    // For the permission check that ends a create. The kernel rounds it up to one tick.
+    static constexpr Nanos kTimeOfNewFile = kMillisecond;
 
     explicit KernelView(OwnLoop& loop) : loop_(loop) {}
 
@@ -40,7 +42,8 @@ public:
     void set_lending(bool lends) { lends_ = lends; }
 
     // Requires: a read lease that lasts until then. For how long it is lent; 0: not at all.
-    Nanos lend_attr(InodeId ino, Nanos lease_until);
+    // `thread` receives the answer; it is not positive if it is unknown.
+    Nanos lend_attr(InodeId ino, Nanos lease_until, int32_t thread = 0, Nanos most = kTime);
     Nanos lend_name(InodeId dir, const std::string& name, Nanos lease_until);
     // Before the kernel is told an ACL, or that there is none. It keeps that without any time.
     void tell_acl(InodeId ino, bool leased);
@@ -57,7 +60,8 @@ public:
     void hold_back(InodeId ino, Nanos time = kHeldBack);
     void hold_back_as(InodeId ino, InodeId other);
     // Before a change of this mount is answered: the kernel would take a late answer in after it.
-    void changes(InodeId ino);
+    // The thread that waits for the change has taken in all of its own.
+    void changes(InodeId ino, int32_t thread = 0);
     void names_change(InodeId dir);  // by this mount
     // It changes, and the kernel does not know.
     void forget_attr(InodeId ino);
@@ -85,6 +89,10 @@ private:
     struct Lent {
         Nanos told = 0;  // last
         Nanos attr_until = 0;
+        int32_t attr_thread = 0;        // the last one that was told the attributes
+        Nanos attr_settled = 0;         // when it has surely taken them in
+        Nanos others_attr_settled = 0;  // the same for all other threads
+        bool is_new_file = false;
         Nanos names_until = 0;
         Nanos held_back_until = 0;
         Nanos busy_until = 0;
@@ -107,6 +115,7 @@ private:
     std::unordered_map<InodeId, Lent> inodes_;
     bool lends_ = true;
     Nanos until_all_ = 0;
+    Nanos new_files_held_back_until_ = 0;  // one of them has delayed a recall
     uint64_t last_order_ = 0;
     uint64_t waited_out_ = 0;
 };

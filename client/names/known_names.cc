@@ -13,17 +13,22 @@ uint64_t KnownNames::mutate(Change change,
                             MetaDone done) {
     NameChange names = cache_.begin(op);
     for (const NameChange::Name& name : names.names) kernel_.close_gate(name.parent);
+    // The kernel knows which attributes these change.
+    const bool is_plain = op.AsMake() || op.AsLink() || op.AsUnlink() || op.AsRename();
+    const int32_t pid = is_plain ? caller.pid : 0;
     return meta_.mutate(
         change,
         caller,
         std::move(op),
-        [this, names = std::move(names), done = std::move(done)](MetaAnswer answer) {
+        [this, pid, fate = caller.fate, names = std::move(names), done = std::move(done)](
+            MetaAnswer answer) {
+            const int32_t thread = is_waited_for(fate) ? pid : 0;
             cache_.end(names, answer);
             if (names.names.size() == 2)
                 kernel_.renamed_between(names.names[0].parent, names.names[1].parent);
-            for (InodeId ino : names.inodes) kernel_.changes(ino);
+            for (InodeId ino : names.inodes) kernel_.changes(ino, thread);
             for (const auto& attr : answer.reply.changed) {
-                kernel_.changes(InodeId{attr->ino});
+                kernel_.changes(InodeId{attr->ino}, thread);
                 // The log has changed it meanwhile, before or after this.
                 if (log_.position_of(InodeId{attr->ino}) != 0) cache_.forget(InodeId{attr->ino});
             }
@@ -147,10 +152,10 @@ std::optional<ListedNames> KnownNames::listed(const Caller& caller,
     return names;
 }
 
-Nanos KnownNames::lend_attr(const Caller& caller, const Attr& attr) {
+Nanos KnownNames::lend_attr(const Caller& caller, const Attr& attr, Nanos most) {
     const std::optional<Attr> known = counts(caller) ? cache_.attr(attr.ino) : std::nullopt;
     if (!known || known->version != attr.version) return 0;
-    return kernel_.lend_attr(attr.ino, meta_.lease_until());
+    return kernel_.lend_attr(attr.ino, meta_.lease_until(), caller.pid, most);
 }
 
 Nanos KnownNames::lend_name(const Caller& caller,

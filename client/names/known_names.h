@@ -87,7 +87,7 @@ public:
     void keep_places() { cache_.keep_places(); }
     bool leads(InodeId top, InodeId ino) const { return counts({}) && cache_.leads(top, ino); }
     // For how long the kernel may keep attributes, or a name, that it is told now; 0: not at all.
-    Nanos lend_attr(const Caller& caller, const Attr& attr);
+    Nanos lend_attr(const Caller& caller, const Attr& attr, Nanos most = KernelView::kTime);
     Nanos lend_name(const Caller& caller, InodeId parent, const std::string& name, InodeId child);
 
     // --- the end of read leases

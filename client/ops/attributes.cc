@@ -94,6 +94,21 @@ Attr Attributes::lent(const Caller& caller, Attr attr, InodeId parent, const std
     return attr;
 }
 
+// The kernel checks the permissions of a new file before its open returns. No other mount changes
+// or writes the file without recalling our read lease, and the kernel knows what its own writes
+// change, except for set-ID bits. Where the name is not lent, a removal must not begin to wait.
+Attr Attributes::lent_at_create(const Caller& caller,
+                                Attr attr,
+                                InodeId parent,
+                                const std::string& name) {
+    attr = lent(caller, std::move(attr), parent, name);
+    const InodePtr inode = inodes_.find(attr.ino);
+    const bool is_new = inode && inode->opens.created && inode->opens.handles == 1;
+    if (is_new && attr.attr_time == 0 && attr.name_time > 0 && (attr.mode & 06000) == 0)
+        attr.attr_time = names_.lend_attr(caller, attr, KernelView::kTimeOfNewFile);
+    return attr;
+}
+
 Nanos Attributes::name_time(const Caller& caller,
                             InodeId parent,
                             const std::string& name,

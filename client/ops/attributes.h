@@ -61,6 +61,8 @@ public:
                           const std::string& name);
     Attr lent(const Caller& caller, Attr attr);
     Attr lent(const Caller& caller, Attr attr, InodeId parent, const std::string& name);
+    // The same for the answer to a create.
+    Attr lent_at_create(const Caller& caller, Attr attr, InodeId parent, const std::string& name);
 
 private:
     Nanos name_time(const Caller& caller, InodeId parent, const std::string& name, InodeId child);

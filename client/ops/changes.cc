@@ -359,7 +359,7 @@ void Changes::answer(Change& change, LogPlan plan) {
     for (const auto& [ino, effect] : plan.touched) {
         if (!effect) continue;
         effect(*cache.kept_attr(ino), logged.time_ns);
-        names_.kernel().changes(ino);
+        names_.kernel().changes(ino, change.caller.pid);
         if (inodes_.find(ino)) answer.reply.changed.push_back(cache.wire_attr(ino));
     }
     answer.reply.attr = cache.wire_attr(plan.subject);

@@ -317,7 +317,7 @@ void OpenFiles::create(const Caller& caller,
                        uint32_t flags,
                        Done<Opened> done) {
     done = [this, caller, parent, name, done = std::move(done)](Result<Opened> opened) {
-        if (opened.is_ok()) opened->attr = attributes_.lent(caller, opened->attr, parent, name);
+        if (opened) opened->attr = attributes_.lent_at_create(caller, opened->attr, parent, name);
         done(std::move(opened));
     };
     wire::MakeT op;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/sim/name_kernel.h"
 
+#include <sys/stat.h>
+
 namespace lumeofs::sim {
 
 NameKernel::NameKernel(Process& client, Prng random, bool expires)
@@ -108,8 +110,10 @@ void NameKernel::keep(const client::Attr& attr, Nanos answered, uint64_t asked) 
 }
 
 void NameKernel::named(const Name& name, const client::Attr& attr, Nanos answered) {
+    const bool is_new_file = S_ISREG(attr.mode) && attr.nlink == 1;
     names_[name] = {attr.ino, answered + attr.name_time};
     changed(attr.ino);
+    if (is_new_file) keep(attr, answered, version_);
 }
 
 void NameKernel::moved(const Name& from, const Name& to) {
