@@ -14,8 +14,24 @@ namespace {
 constexpr size_t kOfOneSession = 1 << 20;
 constexpr Nanos kContendedFor = 2 * kSecond;
 constexpr size_t kSweptAtOnce = 8192;
+constexpr Nanos kUsefulLeaseMin = 100 * kMillisecond;
+constexpr uint32_t kRefusalsMax = 1024;
 
 }  // namespace
+
+bool ReadLeases::Demand::earns_lease(SessionId session, Nanos now) {
+    if (++refusals[session] <= refusals_needed) return false;
+    if (granted_at == 0) granted_at = now;
+    return true;
+}
+
+// A lease that ends at once has only delayed the change, so the next one takes more requests.
+void ReadLeases::Demand::on_change(Nanos now) {
+    refusals.clear();
+    if (granted_at == 0) return;
+    const bool was_useful = now - std::exchange(granted_at, 0) >= kUsefulLeaseMin;
+    refusals_needed = was_useful ? kRefusalsMin : std::min(4 * refusals_needed, kRefusalsMax);
+}
 
 bool ReadLeases::grant(SessionId session, InodeId ino, Nanos now) {
     const auto it = inodes_.find(ino);
@@ -25,7 +41,8 @@ bool ReadLeases::grant(SessionId session, InodeId ino, Nanos now) {
     } else {
         const size_t held = by_session_[session].size();
         if (held >= limit(session)) return false;
-        if (it != inodes_.end() && now < it->second.contended_until) return false;
+        const bool is_contended = it != inodes_.end() && now < it->second.contended_until;
+        if (is_contended && !demand_[ino].earns_lease(session, now)) return false;
     }
     add(session, ino);
     sweep(1);
@@ -161,6 +178,8 @@ void ReadLeases::recall_others(SessionId session,
     LFS_ASSERT(it != inodes_.end() && it->second.blocks > 0);
     if (planted_bug("ns.no_read_recall")) return done();
     Inode& inode = it->second;
+    if (const auto demand = demand_.find(ino); demand != demand_.end())
+        demand->second.on_change(now);
     // It stays contended while sessions take turns at changing it.
     if (std::exchange(inode.changed_by, session) != session && now < inode.contended_until)
         inode.contended_until = now + kContendedFor;
@@ -268,6 +287,7 @@ void ReadLeases::forget_old_contention(Nanos now) {
             continue;
         }
         it->second.contended_until = 0;
+        demand_.erase(ino);
         forget_if_idle(ino);
     }
 }

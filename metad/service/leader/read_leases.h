@@ -9,8 +9,10 @@
 // it from all others and is proposed only then. The session that makes the change keeps its own
 // lease: it knows the change. A recall is repeated until it is acknowledged.
 //
-// A contended inode gives no read leases for a while [39 recall storms]. The memory is bounded: a
-// session gets 1 Mi at most; when there are `most` in all, only who has less than its share gets
+// A contended inode gives no read leases for a while [39 recall storms], except to a session that
+// has paid for another recall by asking several times since the last change.
+// The memory is bounded: a session gets 1 Mi at most.
+// When there are `most` in all, only who has less than its share gets
 // more, so there are never twice as many. Beyond that a session has only what it has made or
 // surveyed, and its own cache bounds that.
 // single-thread: the metad loop.
@@ -97,6 +99,17 @@ private:
         std::vector<std::function<void()>> next;  // after all of them
     };
 
+    static constexpr uint32_t kRefusalsMin = 4;
+    // For a contended inode.
+    struct Demand {
+        std::map<SessionId, uint32_t> refusals;  // since the last change
+        uint32_t refusals_needed = kRefusalsMin;
+        Nanos granted_at = 0;  // first since the last change; 0: never
+
+        bool earns_lease(SessionId session, Nanos now);
+        void on_change(Nanos now);
+    };
+
     // With the number of the latest reply that may have granted each.
     using Held = std::map<InodeId, uint64_t>;
 
@@ -119,6 +132,7 @@ private:
     std::deque<std::pair<SessionId, Held>> abandoned_;
     std::set<std::pair<InodeId, SessionId>> recalled_;  // with a recall under way
     std::deque<InodeId> contended_;                     // by age
+    std::map<InodeId, Demand> demand_;
 };
 
 }  // namespace lumeofs::metad
