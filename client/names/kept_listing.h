@@ -4,6 +4,10 @@
 // Every change of a name raises the version of its directory, also in the name log. So a listing is
 // true if the directory is known to have that version now. The cookies are the leader's: a listing
 // that began here may go on there.
+//
+// A complete listing follows this mount's own changes, one version at a time, and assigns cookies
+// as apply does: a replaced entry keeps its own, a rename within the directory keeps that of the
+// old name, and any other new name gets the next one.
 // single-thread: the loop.
 #pragma once
 
@@ -11,6 +15,8 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <unordered_map>
 #include <vector>
 
 #include "client/base/types.h"
@@ -39,6 +45,18 @@ public:
     void keep(const wire::MetaReplyT& page, uint64_t cookie);
     bool is_current(const Attr& dir) const;
 
+    struct Edit {
+        std::string_view removed, added;  // either or both may be empty
+        InodeId ino;                      // of `added`
+        uint32_t mode = 0;
+        bool is_logged = false;
+    };
+    // The directory has reached `version` by this edit. The listing stays outdated unless it is
+    // complete and of the version before.
+    void follow(const Edit& edit, uint64_t version, InodeId parent);
+    // Such cookies are certain only after their commit: a replay may assign others.
+    bool has_logged_cookies() const { return has_logged_cookies_; }
+
     // Some of the names behind the cookie, up to the first that fails the filter; nullopt: none.
     std::optional<ListedNames> behind(uint64_t cookie, const Filter& filter) const;
     // Advances the cookie over the entries that pass the filter; nullopt: to the directory's end.
@@ -49,16 +67,24 @@ public:
 private:
     struct Name {
         std::string name;
-        InodeId ino;
+        InodeId ino;  // 0: removed
         uint64_t cookie = 0;
         uint8_t type = 0;
     };
+
+    Name* find(std::string_view name);  // or null
+    void set_name(Name& entry, std::string_view name);
+    void remove(Name& entry);
 
     std::optional<uint64_t> version_;
     InodeId parent_;
     uint64_t last_cookie_ = 0;
     bool at_end_ = false;
+    bool has_logged_cookies_ = false;
     std::vector<Name> names_;
+    size_t removed_ = 0;  // among them
+    // Positions in `names_` by the hash of the name. It is empty until find() needs it.
+    std::unordered_multimap<size_t, size_t> index_;
     size_t name_bytes_ = 0;
     std::map<InodeId, InodeId> next_subdirectory_;
     InodeId last_subdirectory_;

@@ -139,7 +139,7 @@ void KnownNames::keep_listing(const MetaAnswer& page, uint64_t cookie) {
 std::optional<ListedNames> KnownNames::listed(const Caller& caller,
                                               const wire::ReadDirT& op) const {
     const KeptListing* listing = counts(caller) ? cache_.listing(InodeId{op.ino}) : nullptr;
-    if (!listing) return std::nullopt;
+    if (!listing || listing_awaits(InodeId{op.ino}) != 0) return std::nullopt;
     bool has_gap = false;
     std::optional<ListedNames> names = listing->behind(op.cookie, [&](InodeId ino) {
         has_gap = op.plus && !cache_.has_attr(ino);
@@ -150,6 +150,12 @@ std::optional<ListedNames> KnownNames::listed(const Caller& caller,
     if (names && has_gap && names->entries.size() < op.max_bytes / kLeastEntryBytes)
         return std::nullopt;
     return names;
+}
+
+uint64_t KnownNames::listing_awaits(InodeId dir) const {
+    const uint64_t position = log_.position_of(dir);
+    const KeptListing* listing = position != 0 ? cache_.listing(dir) : nullptr;
+    return listing && listing->has_logged_cookies() ? position : 0;
 }
 
 Nanos KnownNames::lend_attr(const Caller& caller, const Attr& attr, Nanos most) {

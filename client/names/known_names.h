@@ -84,6 +84,8 @@ public:
     }
     // The answer to `op`, without attributes. If it asks for those, all of them are known too.
     std::optional<ListedNames> listed(const Caller& caller, const wire::ReadDirT& op) const;
+    // The kept listing may be used once the log has been answered up to here; 0: no need to wait.
+    uint64_t listing_awaits(InodeId dir) const;
     void keep_places() { cache_.keep_places(); }
     bool leads(InodeId top, InodeId ino) const { return counts({}) && cache_.leads(top, ino); }
     // For how long the kernel may keep attributes, or a name, that it is told now; 0: not at all.

@@ -403,6 +403,7 @@ std::unique_ptr<wire::AttrT> NameCache::wire_attr(InodeId ino) const {
 }
 
 void NameCache::follow(const wire::MutationOpUnion& op, InodeId subject, InodeId victim) {
+    log_in_listings(op, subject);
     for (const wire::Footprint::Name& one : wire::footprint_of(op).names) {
         const std::string name(one.name);
         if (one.after == NameChange::After::changed) {
@@ -451,6 +452,7 @@ NameChange NameCache::begin(const wire::MutationOpUnion& op) {
         const auto to = child(change.names[1].parent, change.names[1].name);
         if (from && to && *from != *to) change.move = NameChange::Move{*from, *to};
     }
+    note_listings(op, &change);
     change.renames = rename != nullptr;
     renames_ += change.renames ? 1 : 0;
     change.removes_blindly = op.AsUnlink() && op.AsUnlink()->directory && change.inodes.size() < 2;
@@ -490,6 +492,8 @@ void NameCache::end(NameChange change, const MetaAnswer& answer) {
     if (!counts) return;
     if (moved) change.names[0].after = NameChange::After::absent;
     learn(reply, change.epoch);
+    if (reply.existed || (change.renames && !moved)) change.listed.clear();
+    follow_in_listings(change, reply);
     const InodeId ino{reply.attr ? reply.attr->ino : 0};
     for (const auto& [parent, name, after] : change.names) {
         forget_name(parent, name);

@@ -53,6 +53,7 @@ struct NameChange {
         InodeId from, to;
     };
     std::optional<Move> move;
+    std::map<InodeId, uint64_t> listed;  // versions of the listings that can follow it
 };
 
 class NameCache {
@@ -176,6 +177,10 @@ private:
     void keep_name(InodeId parent, const std::string& name, InodeId child);
     void keep_if_unknown(InodeId parent, const std::string& name, InodeId child);
     void forget_name(InodeId parent, const std::string& name);
+    void edit_listing(InodeId dir, const KeptListing::Edit& edit);
+    void log_in_listings(const wire::MutationOpUnion& op, InodeId subject);
+    void note_listings(const wire::MutationOpUnion& op, NameChange* change);
+    void follow_in_listings(const NameChange& change, const wire::MetaReplyT& reply);
     void set_cover(InodeId ino, InodeId dir);
     Entry& entry_of(InodeId ino);  // creates it
     void charge(Entry& entry);     // after its size has changed

@@ -341,6 +341,12 @@ void Names::readdir(const Caller& caller,
                     bool plus,
                     Done<DirPage> done) {
     if (cookie == 0) prefetch_.on_listing(caller, dir->ino, true);
+    if (const uint64_t position = cookie == 0 ? known_.listing_awaits(dir->ino) : 0) {
+        known_.log().when_answered(position, [=, this](const Status&) {
+            read_page(caller, dir, cookie, max_bytes, plus, done);
+        });
+        return known_.log().hurry(position);
+    }
     if (!prefetch_.is_fetching(dir->ino) || !dir->listing->entries.empty())
         return read_page(caller, dir, cookie, max_bytes, plus, std::move(done));
     prefetch_.after_fetch(dir->ino,

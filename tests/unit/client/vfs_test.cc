@@ -158,7 +158,8 @@ TEST_CASE(
         const uint64_t end = entries.back().cookie;
         CHECK(queries([&] { CHECK(list(end).empty()); }) == 0);
         REQUIRE(client.close(client.create("name" + std::to_string(files))->handle).is_ok());
-        CHECK(queries([&] { CHECK(list(end).size() == 1); }) == 1);
+        // A listing follows the create, unless its directory has never assigned a cookie.
+        CHECK(queries([&] { CHECK(list(end).size() == 1); }) == (files == 0 ? 1 : 0));
     }
 }
 
