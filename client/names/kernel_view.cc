@@ -124,6 +124,17 @@ void KernelView::take_back(InodeId ino, Task done) {
     loop_.at(settled, [this, ino] { give_order(ino); });
 }
 
+bool KernelView::try_take_back(InodeId file) {
+    const auto found = inodes_.find(file);
+    if (found == inodes_.end()) return true;
+    const Lent& lent = found->second;
+    const Nanos now = loop_.now();
+    if (lent.taken_back || now < std::max(lent.told + kSettle, lent.held_back_until)) return false;
+    if (lent.acl || lent.attr_until > now) kernel_.forget_attr(file);
+    inodes_.erase(found);
+    return true;
+}
+
 bool KernelView::is_taken_back(InodeId ino) const {
     const auto lent = inodes_.find(ino);
     return lent != inodes_.end() && lent->second.taken_back;

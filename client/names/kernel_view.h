@@ -68,6 +68,7 @@ public:
 
     // --- the end of read leases
     void take_back(InodeId ino, Task done);
+    bool try_take_back(InodeId file);       // false: that would have to wait
     bool is_taken_back(InodeId ino) const;  // just now
     // A change that holds the lock of the directory waits for the leader.
     void close_gate(InodeId dir);

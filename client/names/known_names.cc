@@ -173,6 +173,7 @@ Nanos KnownNames::lend_name(const Caller& caller,
 }
 
 void KnownNames::recall(InodeId ino, uint64_t last_grant, Task obeyed) {
+    eviction_.before_recall(ino);
     cache_.recall(ino, last_grant);
     kernel_.take_back(ino, std::move(obeyed));
     if (cache_.has_changing_names(ino)) kernel_.close_gate(ino);

@@ -102,6 +102,18 @@ void NameCache::evict_unused(Nanos time, const Filter& is_busy) {
     }
 }
 
+std::vector<InodeId> NameCache::leased_files_in(InodeId dir) const {
+    std::vector<InodeId> files;
+    if (!has(dir)) return files;
+    for (const auto& [name, ino] : inodes_.at(dir).contents().names) {
+        const auto file = inodes_.find(ino);
+        if (file != inodes_.end() && file->second.attr && !S_ISDIR(file->second.attr->mode))
+            files.push_back(ino);
+    }
+    std::ranges::sort(files);
+    return files;
+}
+
 // --- asking
 
 std::optional<Attr> NameCache::attr(InodeId ino) const {

@@ -134,6 +134,8 @@ public:
     void set_time(Nanos now) { order_.set_time(now); }
     void shrink_to(uint64_t most_bytes, size_t most_leases, const Filter& is_busy);
     void evict_unused(Nanos time, const Filter& is_busy);
+    void evict(InodeId ino);                                  // requires has()
+    std::vector<InodeId> leased_files_in(InodeId dir) const;  // ascending; no directories
 
 private:
     // Of a directory or a symbolic link.
@@ -185,7 +187,6 @@ private:
     Entry& entry_of(InodeId ino);  // creates it
     void charge(Entry& entry);     // after its size has changed
     void set_bytes(uint64_t bytes);
-    void evict(InodeId ino);
 
     ReadGrants grants_;
     EvictionOrder order_;

@@ -10,6 +10,8 @@ namespace lumeofs::client {
 namespace {
 
 constexpr size_t kLeasesPerReturn = 2048;
+constexpr ptrdiff_t kSiblingsPerRecall = 256;
+constexpr size_t kRecalledDirectoriesMax = 32;
 constexpr size_t kIgnoredReturnsMax = 128 * 1024;   // half of what release 0.2.0 grants
 constexpr size_t kUnstatedLeaseLimit = 128 * 1024;  // the other half
 
@@ -44,6 +46,36 @@ void NameEviction::shrink_to(uint64_t most_bytes, size_t most_leases) {
     returns_due_ = true;
 }
 
+void NameEviction::before_recall(InodeId ino) {
+    if (cache_.grants().limit() == 0 || !meta_.ready()) return;
+    if (std::vector<InodeId> files = cache_.leased_files_in(ino); files.size() > 1) {
+        std::erase_if(recalled_, [ino](const RecalledDirectory& dir) { return dir.ino == ino; });
+        if (recalled_.size() == kRecalledDirectoriesMax) recalled_.pop_back();
+        return recalled_.push_front({ino, std::move(files)});
+    }
+    for (const RecalledDirectory& dir : recalled_) {
+        if (std::ranges::binary_search(dir.files, ino) && !cache_.has(dir.ino))
+            return return_siblings(ino, dir.files);
+    }
+}
+
+// Inode numbers mostly ascend in the order of the listing.
+void NameEviction::return_siblings(InodeId file, const std::vector<InodeId>& files) {
+    const ptrdiff_t count = std::min(kSiblingsPerRecall, std::ssize(files));
+    const auto first = std::min(std::ranges::lower_bound(files, file), files.end() - count);
+    std::vector<uint64_t> leases;
+    for (auto next = first; next != first + count; ++next) {
+        const InodeId ino = *next;
+        if (ino == file || !cache_.has(ino) || cache_.leased_under(ino) || is_busy_(ino) ||
+            !kernel_.try_take_back(ino))
+            continue;
+        cache_.evict(ino);
+        cache_.grants().surplus().erase(ino);
+        leases.push_back(ino.value);
+    }
+    if (!leases.empty()) send_return(std::move(leases), [](const MetaAnswer&) {});
+}
+
 void NameEviction::tick() {
     cache_.set_time(loop_.now());
     const size_t stated = cache_.grants().limit();
@@ -51,6 +83,7 @@ void NameEviction::tick() {
     if (cache_.leases() > limit - limit / 16) shrink_to(UINT64_MAX, limit - limit / 8);
     if (loop_.now() >= next_sweep_) {
         next_sweep_ = loop_.now() + kMinute;
+        recalled_.clear();
         cache_.evict_unused(kIdleTimeMin + extra_idle_time(cache_.leases()), is_busy_);
         returns_due_ = true;
     }
@@ -61,26 +94,34 @@ void NameEviction::tick() {
 
 void NameEviction::return_leases(InodeId from) {
     std::set<InodeId>& surplus = cache_.grants().surplus();
-    wire::GiveBackT op;
+    std::vector<uint64_t> leases;
     auto next = surplus.lower_bound(from);
-    while (next != surplus.end() && op.read_leases.size() < kLeasesPerReturn) {
+    while (next != surplus.end() && leases.size() < kLeasesPerReturn) {
         from = *next++;
         if (kernel_.may_have(from) || is_busy_(from)) continue;
-        if (!cache_.has(from)) op.read_leases.push_back(from.value);
+        if (!cache_.has(from)) leases.push_back(from.value);
         surplus.erase(from);
     }
-    const size_t count = op.read_leases.size();
+    const size_t count = leases.size();
     returning_ = count > 0;
     if (!returning_) return;
-    op.last_grant = cache_.grants().void_overtaken();
-    const uint64_t epoch = cache_.epoch();
-    meta_.session_request(std::move(op), [=, this](const MetaAnswer& answer) {
+    send_return(std::move(leases), [=, this](const MetaAnswer& answer) {
         returning_ = false;
         if (!answer.status.is_ok()) return;
         ignored_returns_ = answer.reply.grant_number == 0 ? ignored_returns_ + count : 0;
-        cache_.grants().receive(answer.reply, epoch);
-        for (uint64_t ino : answer.reply.kept) cache_.grants().surplus().insert(InodeId{ino});
         return_leases(InodeId{from.value + 1});
+    });
+}
+
+void NameEviction::send_return(std::vector<uint64_t> leases, const MetaDone& done) {
+    wire::GiveBackT op;
+    op.read_leases = std::move(leases);
+    op.last_grant = cache_.grants().void_overtaken();
+    const uint64_t epoch = cache_.epoch();
+    meta_.session_request(std::move(op), [=, this](MetaAnswer answer) {
+        if (answer.status.is_ok()) cache_.grants().receive(answer.reply, epoch);
+        for (uint64_t ino : answer.reply.kept) cache_.grants().surplus().insert(InodeId{ino});
+        done(std::move(answer));
     });
 }
 

@@ -7,8 +7,15 @@
 //
 // A return names the highest grant that the mount has received. The mount voids late replies up to
 // that number, and the leader keeps a lease that it has granted again since.
+//
+// A recall of a directory and then of one of its files suggests that another mount is emptying it.
+// The leases of the following files are then returned together, instead of being recalled one by
+// one. A wrong guess costs little: their names are lost, and a lookup brings the attributes again.
 // single-thread: the loop.
 #pragma once
+
+#include <deque>
+#include <vector>
 
 #include "client/base/metadata_budget.h"
 #include "client/names/kernel_view.h"
@@ -32,12 +39,20 @@ public:
                  KernelView& kernel,
                  Events events);
 
+    void before_recall(InodeId ino);  // while the cache still has it
     void tick();
     uint64_t budget_bytes() const { return account_.budget().limit(); }
 
 private:
+    struct RecalledDirectory {
+        InodeId ino;
+        std::vector<InodeId> files;  // ascending
+    };
+
+    void return_siblings(InodeId file, const std::vector<InodeId>& files);
     void shrink_to(uint64_t most_bytes, size_t most_leases);
     void return_leases(InodeId from);
+    void send_return(std::vector<uint64_t> leases, const MetaDone& done);
     void return_all();
 
     OwnLoop& loop_;
@@ -47,6 +62,7 @@ private:
     const NameCache::Filter is_busy_;
     const Task gave_all_back_;
     MetadataBudget::Account account_;
+    std::deque<RecalledDirectory> recalled_;  // the latest first
     Nanos next_sweep_;
     bool returns_due_ = false;
     bool returning_ = false;
