@@ -37,7 +37,7 @@ lumeo_cluster_test(mirror 40 tests/system/mirror/run --mebibytes 9 --skip anothe
     --skip one_moment_whatever_breaks --skip planned_change --skip disaster --skip home_again)
 lumeo_cluster_test(names_long 200 LONG system tests/system/names/run relay together --count 2000)
 lumeo_cluster_test(names 25 tests/system/names/run --entries 500 --files 60 --repeat 1
-    collide=10 recall=1 relay=60 contended together=50 appends=4 reopen=50 mounts=1)
+    collide=10 recall=1 relay=60 contended requests together=50 appends=4 reopen=50 mounts=1)
 lumeo_cluster_test(names_full 200 LONG system tests/system/names/run)
 lumeo_cluster_test(names_sole_writer 200 LONG system tests/system/names/run --options sole_writer)
 lumeo_cluster_test(network_long 60 LONG system tests/system/network/run)
