@@ -37,6 +37,12 @@ bool LossKeeper::is_settled(InodeId ino) const {
     return !(inode && inode->unsaved()) && !inodes_.losses().has_unaware_writer(ino);
 }
 
+// The cluster has not refused the request, so an unmount must wait for the next try.
+bool LossKeeper::was_interrupted(const Status& status, const Losses::Counts& before) const {
+    return status.code() == Errc::conflict || status.code() == Errc::no_session ||
+           (!status.is_ok() && !inodes_.losses().check_names_since(before).is_ok());
+}
+
 bool LossKeeper::send_marks() {
     std::vector<InodeId> due;
     if (sending_.empty() && inodes_.losses().marks(next_).empty()) next_ = {};
@@ -51,7 +57,10 @@ bool LossKeeper::send_marks() {
     if (sending_.empty() && !is_new_pass) return send_marks();
     for (const InodeId ino : due) {
         names_.getattr(
-            {}, ino, [=, this](const MetaAnswer& answer) { on_attributes(ino, answer); });
+            {}, ino, [=, this, before = inodes_.losses().counts()](const MetaAnswer& answer) {
+                was_interrupted(answer.status, before) ? end_try(ino, false)
+                                                       : on_attributes(ino, answer);
+            });
     }
     return !sending_.empty();
 }
@@ -78,7 +87,7 @@ void LossKeeper::on_attributes(InodeId ino, const MetaAnswer& answer) {
     op.lost_at_version = attr->version;
     const Losses::Counts before = losses.counts();
     names_.change({.uid = attr->uid, .gid = attr->gid}, op, [=, this](const MetaAnswer& set) {
-        if (!set.status.is_ok()) return end_try(ino, set.status.code() != Errc::conflict);
+        if (!set.status.is_ok()) return end_try(ino, !was_interrupted(set.status, before));
         inodes_.learn(set.reply);
         const bool is_taken =
             set.reply.attr && (set.reply.attr->flags & InodeFlags::kLostData) != 0;

@@ -41,6 +41,7 @@ private:
     };
 
     bool is_settled(InodeId ino) const;
+    bool was_interrupted(const Status& status, const Losses::Counts& before) const;
     void on_attributes(InodeId ino, const MetaAnswer& answer);
     void end_try(InodeId ino, bool is_refused, bool is_final = false);
     void look_for(const FenceStatus& fence);

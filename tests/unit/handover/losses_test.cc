@@ -533,6 +533,23 @@ TEST_CASE("an unmount reports a loss that was not accepted, and leaves the mark 
     }
 }
 
+TEST_CASE("an unmount stores a mark whose first request failed with another loss") {
+    for (const Cause cause : {Cause::conflict, Cause::ended_session}) {
+        CAPTURE(cause);
+        Losing t;
+        const HandleId handle = t.lose_open_file(Cause::write_back, kReadWrite);
+        t.settle();
+        t.dir = t.private_directory("again");
+        t.lose(cause, t.dir, [&] {
+            REQUIRE(t.mount->mkdir(t.dir, "new").is_ok());
+            t.close(handle);
+            t.cluster.run_for(kSecond);
+        });
+        t.unmount();
+        t.check_marked(t.other);
+    }
+}
+
 // --- programs that survive a restart
 
 TEST_CASE("a restart is invisible as soon as the last change is committed") {
