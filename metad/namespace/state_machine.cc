@@ -13,6 +13,7 @@
 #include "metad/namespace/digest.h"
 #include "metad/namespace/invariants.h"
 #include "metad/namespace/rehearsal.h"
+#include "metad/namespace/savepoint.h"
 #include "metad/namespace/sqlite/copy_witness.h"
 #include "metad/namespace/sqlite/page_loader.h"
 
@@ -154,6 +155,7 @@ bool StateMachine::preload(const Task& read, const Task& done) {
 Result<std::vector<Bytes>> StateMachine::apply(LogIndex first, const std::vector<View>& commands) {
     if (db_->failed()) return db_->error();
     begin_write();
+    release_savepoint(*tables_);
     return finish_batch(run_commands(first, commands));
 }
 
@@ -171,12 +173,15 @@ Result<std::vector<Bytes>> StateMachine::try_apply(LogIndex first,
         return apply(first, rehearsed);
     }
     begin_write();
-    const Tables::Memory before = tables_->memory();
+    ensure_savepoint(*tables_, options_.loop->now());
     db_->begin_attempt(true);
     std::vector<Bytes> replies = run_commands(first, commands);
-    if (db_->end_attempt()) return finish_batch(std::move(replies));
+    if (db_->end_attempt()) {
+        keep_for_replay(*tables_, commands);
+        return finish_batch(std::move(replies));
+    }
 
-    tables_->restore(before);
+    undo_attempt(*tables_);
     commit();
     if (db_->failed()) return db_->error();
     rehearsed_ = first.value + commands.size() - 1;
@@ -218,6 +223,7 @@ Result<std::vector<Bytes>> StateMachine::finish_batch(std::vector<Bytes> replies
 
 void StateMachine::commit() {
     if (!db_->writing()) return;
+    release_savepoint(*tables_);
     tables_->write_memory();
     db_->commit();
     uncommitted_ = 0;

@@ -194,8 +194,6 @@ bool Db::is_void() const { return loader_ != nullptr && loader_->has_missed(); }
 void Db::begin_attempt(bool writes) {
     LFS_ASSERT(writing_ || !writes);
     ensure_read();
-    attempt_writes_ = writes;
-    if (writes) savepoint_->run();
     loader_->begin_attempt(writes);
 }
 
@@ -206,12 +204,15 @@ bool Db::end_attempt() {
         error_ = Status();
         if (sqlite3_get_autocommit(handle_) != 0) fail(Errc::io, "SQLite ended the transaction");
     }
-    if (was_void && attempt_writes_) {
-        exec("ROLLBACK TO attempt");
-        ++rollbacks_;
-    }
-    if (attempt_writes_) release_->run();
     return !was_void;
+}
+
+void Db::set_savepoint() { savepoint_->run(); }
+void Db::release_savepoint() { release_->run(); }
+
+void Db::roll_back_to_savepoint() {
+    exec("ROLLBACK TO attempt");
+    ++rollbacks_;
 }
 
 Result<std::unique_ptr<Db>> Db::open_sibling() const {

@@ -76,12 +76,17 @@ public:
 
     // An attempt does not wait for the disk. A statement that misses a page gives no further rows,
     // and later ones may do nothing at all; the attempt is void then. An attempt that `writes`
-    // requires begin(). end_attempt() returns false for a void one, and has undone its changes.
+    // requires a savepoint. end_attempt() returns false for a void one, whose changes the caller
+    // must roll back.
     void attach(PageLoader& loader);
     bool can_attempt() const { return loader_ != nullptr && !failed(); }
     void begin_attempt(bool writes);
     bool end_attempt();
     bool is_void() const;  // no row that is read now may be remembered
+    // One at a time. They require attach() and begin().
+    void set_savepoint();
+    void release_savepoint();
+    void roll_back_to_savepoint();  // which stays
     uint64_t rollbacks() const { return rollbacks_; }
 
     // Another connection to the same files, for another thread. It must end before this one.
@@ -131,7 +136,6 @@ private:
     uint64_t skipped_ = 0;
     uint64_t rollbacks_ = 0;
     PageLoader* loader_ = nullptr;
-    bool attempt_writes_ = false;
     std::unique_ptr<Statement> savepoint_, release_;
     std::string path_;
     std::string vfs_;

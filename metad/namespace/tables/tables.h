@@ -8,6 +8,7 @@
 // single-thread: the metad loop.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -201,8 +202,17 @@ struct Tables {
     void restore(const Memory& earlier);  // after a rollback to that moment
     void forget_derived();                // after reads that have missed rows
 
+    struct Savepoint {  // metad/namespace/savepoint.h
+        Memory memory;
+        Nanos taken_at;
+        std::vector<Bytes> commands;  // applied since
+        size_t command_bytes;
+        uint64_t history;  // after them
+    };
+
     Db& db;
     State state;
+    std::optional<Savepoint> savepoint;
     std::vector<std::string> complaints;  // since the start, not too many
     std::set<ChunkId> truncated;          // see FileReads::take_truncated()
     QuotaWatch quota_watch;
