@@ -28,7 +28,7 @@ Reply get_layout(Tables& t,
     const std::optional<GrowerRow> grower = t.growers.load(ino);
     const bool is_grower = grower && grower->session == session;
     if (row.is_inline) {
-        reply.data = t.inline_data.load(ino);
+        if (row.size > 0) reply.data = t.inline_data.load(ino);
         reply.data.resize(static_cast<size_t>(std::min(row.size, kInlineMax)), 0);
         if (!is_grower) return reply;  // chunks of a move-out are its mover's only
     }

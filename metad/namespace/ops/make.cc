@@ -73,6 +73,9 @@ Reply make_nameless(OpContext& ctx, const wire::MakeT& op, const InodeRow& paren
 
 InodeRow new_inode(OpContext& ctx, const wire::MakeT& op, const InodeRow& parent) {
     const InodeId ino = ctx.logged ? InodeId{ctx.logged->ino} : ctx.t.state.next_inode();
+    // No number is used twice, so the reply need not search these tables.
+    ctx.t.xattrs.note_new_inode(ino);
+    ctx.t.growers.note_new_inode(ino);
     const Birth birth{ino, op.mode, op.rdev, ctx.caller.uid, ctx.caller.gid, op.target.size()};
     InodeRow row = born_in(parent, birth, ctx.now_ns);
     if (!row.is_dir() && (row.mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP) &&

@@ -88,6 +88,7 @@ public:
     };
     Size size(InodeId ino);
     XattrSet summary(InodeId ino);
+    void note_new_inode(InodeId ino) { summaries_.put({ino.value}, XattrSet::none()); }
 
 private:
     History& history_;

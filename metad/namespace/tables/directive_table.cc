@@ -14,7 +14,9 @@ DirectiveTable::DirectiveTable(Db& db)
       replace_(db,
                "INSERT INTO directive VALUES(?1,?2,?3,?4,?5,?6) ON CONFLICT(kind, node, word)"
                " DO UPDATE SET since=?4, until=?5, amount=?6"),
-      delete_(db, "DELETE FROM directive WHERE kind=?1 AND node=?2 AND word=?3") {}
+      delete_(db, "DELETE FROM directive WHERE kind=?1 AND node=?2 AND word=?3"),
+      amounts_(db),
+      present_(db) {}
 
 static std::vector<DirectiveRow> read_directives(Statement::Cursor cursor) {
     std::vector<DirectiveRow> found;
@@ -46,12 +48,16 @@ std::vector<std::string> DirectiveTable::words(wire::DirectiveKind kind,
 }
 
 bool DirectiveTable::has(wire::DirectiveKind kind, NodeId node) {
-    return has_.start(static_cast<uint32_t>(kind), node).next();
+    const auto number = static_cast<uint32_t>(kind);
+    return *present_.load({node.value, number}, [&] { return has_.start(number, node).next(); });
 }
 
 uint64_t DirectiveTable::amount(wire::DirectiveKind kind) {
-    Statement::Cursor cursor = amount_.start(static_cast<uint32_t>(kind));
-    return cursor.next() ? cursor.u64(0) : 0;
+    const auto number = static_cast<uint32_t>(kind);
+    return *amounts_.load({number}, [&] {
+        Statement::Cursor cursor = amount_.start(number);
+        return cursor.next() ? cursor.u64(0) : 0;
+    });
 }
 
 uint64_t DirectiveTable::amount(wire::DirectiveKind kind, NodeId node) {
@@ -67,14 +73,20 @@ std::optional<Nanos> DirectiveTable::families_since() {
     return std::nullopt;
 }
 
+void DirectiveTable::before_change(wire::DirectiveKind kind, NodeId node) {
+    settings_changed_ |= kind == wire::DirectiveKind::setting;
+    amounts_.forget({static_cast<uint32_t>(kind)});
+    present_.forget({node.value, static_cast<uint32_t>(kind)});
+}
+
 void DirectiveTable::save(const DirectiveRow& row) {
-    settings_changed_ |= row.kind == wire::DirectiveKind::setting;
+    before_change(row.kind, row.node);
     replace_.run(
         static_cast<uint32_t>(row.kind), row.node, row.word, row.since, row.until, row.amount);
 }
 
 void DirectiveTable::remove(wire::DirectiveKind kind, NodeId node, const std::string& word) {
-    settings_changed_ |= kind == wire::DirectiveKind::setting;
+    before_change(kind, node);
     delete_.run(static_cast<uint32_t>(kind), node, word);
 }
 

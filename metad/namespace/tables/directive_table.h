@@ -9,6 +9,7 @@
 
 #include "common/base/cluster_format.h"
 #include "metad/namespace/sqlite/db.h"
+#include "metad/namespace/tables/recent_rows.h"
 #include "metad/namespace/tables/rows.h"
 
 namespace lumeofs::metad {
@@ -34,6 +35,8 @@ public:
     bool take_settings_changed() { return std::exchange(settings_changed_, false); }
 
 private:
+    void before_change(wire::DirectiveKind kind, NodeId node);
+
     Statement all_;
     Statement of_kind_;
     Statement words_;
@@ -42,6 +45,9 @@ private:
     Statement amount_of_node_;
     Statement replace_;
     Statement delete_;
+    // Every mutation asks for the format and the write fence.
+    RecentRows<uint64_t> amounts_;  // by kind
+    RecentRows<bool> present_;      // by node and kind
     bool settings_changed_ = false;
 };
 

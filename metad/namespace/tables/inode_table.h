@@ -156,6 +156,7 @@ public:
         "CREATE INDEX grower_session ON grower(session, ino)";
     explicit GrowerTable(Db& db);
     std::optional<GrowerRow> load(InodeId ino);
+    void note_new_inode(InodeId ino) { recent_.put({ino.value}, std::nullopt); }
     void save(const GrowerRow& row);
     void remove(InodeId ino);
     std::vector<GrowerRow> page(InodeId after, uint32_t limit);

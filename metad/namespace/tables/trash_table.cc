@@ -50,9 +50,10 @@ TrashTable::TrashTable(Db& db, LateTables& late)
 
 void TrashTable::insert(TrashRow row, bool is_young) {
     // Entries from far ahead are of a clock that was wrong.
-    if (const auto last = first_entry(newest_first(row.entry + kSecond, 1)))
+    const uint64_t far_ahead = row.entry + kSecond;
+    if (const auto last = first_entry(newest_first(far_ahead, 1)))
         row.entry = std::max(row.entry, last->entry + 1);
-    while (load(row.entry)) ++row.entry;
+    while (row.entry >= far_ahead && load(row.entry)) ++row.entry;
     insert_.run(row.entry,
                 row.until,
                 row.ino,
