@@ -112,34 +112,37 @@ Reply carry_out(Tables& t, uint64_t index, const wire::ApplyMutationT& command) 
     return reply;
 }
 
-Reply apply_mutation(Tables& t, uint64_t index, const wire::ApplyMutationT& command) {
-    if (command.mutation == nullptr) return reply_error(Errc::corrupt);
-    if (!t.state.bootstrapped) return reply_error(Errc::unavailable);
+Bytes encode_reply(const Reply& reply) { return wire::encode<wire::MetaReply>(reply); }
+Bytes encode_error(Errc code) { return encode_reply(reply_error(code)); }
+
+Bytes apply_mutation(Tables& t, uint64_t index, const wire::ApplyMutationT& command) {
+    if (command.mutation == nullptr) return encode_error(Errc::corrupt);
+    if (!t.state.bootstrapped) return encode_error(Errc::unavailable);
     const wire::MutationT& mutation = *command.mutation;
     const SessionId session{mutation.session};
     const MutationRules* rules = mutation_rules(mutation.op);
     const bool of_leader = !session && !mutation.batch && rules &&
                            (rules->of_administrators || is_rollback_step(t, mutation));
     const uint32_t session_now = of_leader ? kSessionLive : t.sessions.state(session);
-    if (session_now == kSessionFenced) return reply_error(Errc::fenced);
-    if (session_now != kSessionLive) return reply_error(Errc::no_session);
-    if (mutation.slot >= kSlotsPerSession) return reply_error(Errc::inval);
-    if (Errc e = FileReads::check_bounds(mutation); e != Errc::ok) return reply_error(e);
-    if (of_leader) return carry_out(t, index, command);
+    if (session_now == kSessionFenced) return encode_error(Errc::fenced);
+    if (session_now != kSessionLive) return encode_error(Errc::no_session);
+    if (mutation.slot >= kSlotsPerSession) return encode_error(Errc::inval);
+    if (Errc e = FileReads::check_bounds(mutation); e != Errc::ok) return encode_error(e);
+    if (of_leader) return encode_reply(carry_out(t, index, command));
     wire::MetaReplyT stored;
     const SlotCheck seen = check_slot(t, session, mutation.slot, mutation.sequence, &stored);
-    if (seen == SlotCheck::repeat) return stored;
-    if (seen == SlotCheck::superseded) return reply_error(Errc::superseded);
+    if (seen == SlotCheck::repeat) return encode_reply(stored);
+    if (seen == SlotCheck::superseded) return encode_error(Errc::superseded);
 
-    Reply reply = carry_out(t, index, command);
+    const Reply reply = carry_out(t, index, command);
+    Bytes encoded = encode_reply(reply);
     if (!leaves_no_trace(reply) && !planted_bug("ns.slot_not_stored")) {
-        t.sessions.save_slot(
-            session, mutation.slot, mutation.sequence, wire::encode<wire::MetaReply>(reply));
+        t.sessions.save_slot(session, mutation.slot, {mutation.sequence, encoded});
     }
-    return reply;
+    return encoded;
 }
 
-Reply apply_command(Tables& t, uint64_t index, const wire::CommandT& command) {
+Bytes apply_command(Tables& t, uint64_t index, const wire::CommandT& command) {
     State& state = t.state;
     state.now_ns = next_time(state.now_ns, command.now_ns);
     if (command.reign != 0 && command.reign != state.reign.id) {
@@ -156,7 +159,7 @@ Reply apply_command(Tables& t, uint64_t index, const wire::CommandT& command) {
     Reply reply = dispatch(ctx, command.op);
     check_promises(ctx, reply);
     follow_soft_limits(t);
-    return reply;
+    return encode_reply(reply);
 }
 
 }  // namespace
@@ -177,9 +180,8 @@ Bytes apply(Tables& t, LogIndex index, View command) {
         return {};
     }
     const CommandStart start = begin_noting(t);
-    Reply reply = decoded ? apply_command(t, index.value, *decoded) : reply_error(Errc::corrupt);
+    Bytes encoded = decoded ? apply_command(t, index.value, *decoded) : encode_error(Errc::corrupt);
     queue_noted(t, start);
-    Bytes encoded = wire::encode<wire::MetaReply>(reply);
     state.history = checksum_seeded(encoded, state.history ^ index.value);
     return encoded;
 }

@@ -4,7 +4,8 @@
 namespace lumeofs::metad {
 
 SessionTable::SessionTable(Db& db, Totals& totals)
-    : totals_(totals),
+    : db_(db),
+      totals_(totals),
       state_(db, "SELECT state FROM session WHERE id=?1"),
       select_(db, "SELECT * FROM session WHERE id=?1 AND state<>3"),
       live_of_client_(db,
@@ -109,6 +110,7 @@ void SessionTable::set_credential(SessionId id, uint64_t credential) {
 void SessionTable::set_ending(SessionId id) {
     states_.forget({id.value});
     sequences_.forget_all();
+    write_slots();  // every metad must count the same number of deleted rows (I4)
     delete_slots_.run(id);
     set_state_.run(id, kSessionEnding, uint64_t{0});
     --totals_.sessions;
@@ -120,6 +122,8 @@ void SessionTable::remove(SessionId id) {
 }
 
 std::optional<uint64_t> SessionTable::last_sequence(SessionId session, uint32_t slot) {
+    if (const auto found = unwritten_.find({session, slot}); found != unwritten_.end())
+        return found->second.sequence;
     return sequences_.load({session.value, slot}, [&] {
         Statement::Cursor cursor = load_slot_.start(session, slot);
         return cursor.next() ? std::optional(cursor.u64(0)) : std::nullopt;
@@ -127,15 +131,24 @@ std::optional<uint64_t> SessionTable::last_sequence(SessionId session, uint32_t 
 }
 
 std::optional<SlotRow> SessionTable::load_slot(SessionId session, uint32_t slot) {
+    if (const auto found = unwritten_.find({session, slot}); found != unwritten_.end())
+        return found->second;
     Statement::Cursor cursor = load_slot_.start(session, slot);
     if (!cursor.next()) return std::nullopt;
     const View reply = cursor.blob(1);
     return SlotRow{cursor.u64(0), Bytes(reply.begin(), reply.end())};
 }
 
-void SessionTable::save_slot(SessionId session, uint32_t slot, uint64_t sequence, View reply) {
-    save_slot_.run(session, slot, sequence, reply);
-    sequences_.put({session.value, slot}, sequence);
+void SessionTable::save_slot(SessionId session, uint32_t slot, SlotRow row) {
+    sequences_.put({session.value, slot}, row.sequence);
+    unwritten_[{session, slot}] = std::move(row);
+}
+
+void SessionTable::write_slots() {
+    const uint64_t before = db_.changes();
+    for (const auto& [key, row] : std::exchange(unwritten_, {}))
+        save_slot_.run(key.first, key.second, row.sequence, row.reply);
+    slots_written_ += db_.changes() - before;
 }
 
 std::vector<FenceRow> SessionTable::fences_since(uint64_t number, uint32_t limit) {

@@ -3,7 +3,9 @@
 // nodes: rows only. single-thread: the metad loop.
 #pragma once
 
+#include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "metad/namespace/sqlite/db.h"
@@ -53,7 +55,14 @@ public:
 
     std::optional<uint64_t> last_sequence(SessionId session, uint32_t slot);
     std::optional<SlotRow> load_slot(SessionId session, uint32_t slot);
-    void save_slot(SessionId session, uint32_t slot, uint64_t sequence, View reply);
+    // A session reuses a few slots, so they stay in memory until write_slots().
+    void save_slot(SessionId session, uint32_t slot, SlotRow row);
+    void write_slots();
+    using Slots = std::map<std::pair<SessionId, uint32_t>, SlotRow>;
+    const Slots& unwritten_slots() const { return unwritten_; }
+    void restore(const Slots& unwritten) { unwritten_ = unwritten; }
+    // Metads write slots at different times, so these rows must not count for any command (I4).
+    uint64_t slots_written() const { return slots_written_; }
 
     std::vector<FenceRow> fences_since(uint64_t number, uint32_t limit);
     void insert_fence(const FenceRow& row);
@@ -61,6 +70,7 @@ public:
     void trim_fences(uint64_t keep);
 
 private:
+    const Db& db_;
     Totals& totals_;
     Statement state_;
     Statement select_;
@@ -81,6 +91,8 @@ private:
     Statement trim_fences_;
     RecentRows<uint32_t> states_;
     RecentRows<uint64_t> sequences_;
+    Slots unwritten_;
+    uint64_t slots_written_ = 0;
 };
 
 class NodeTable {

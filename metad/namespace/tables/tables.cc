@@ -18,6 +18,7 @@ void Tables::complain(std::string sentence) {
 void Tables::restore(const Memory& earlier) {
     state = earlier.state;
     if (!planted_bug("ns.rollback_keeps_sums")) tree.restore(earlier.tree);
+    sessions.restore(earlier.slots);
     late.set_exist(earlier.has_late_tables);
     snapshots.reload();
     rules.look_for_any();
@@ -35,6 +36,7 @@ void Tables::forget_derived() {
 void Tables::write_memory() {
     state_row.save(state);
     tree.write();
+    sessions.write_slots();
 }
 
 }  // namespace lumeofs::metad

@@ -188,17 +188,22 @@ struct Tables {
     // nothing after an error of the database, which explains it.
     void complain(std::string sentence);
     // Rows changed so far. The history may have kept a copy of each besides.
-    uint64_t changes() const { return db.changes() - history.changes() - late.changes(); }
-    void write_memory();  // the state row and the sums, before a commit
+    uint64_t changes() const {
+        return db.changes() - history.changes() - late.changes() - sessions.slots_written();
+    }
+    void write_memory();  // the state row, the sums and the slots, before a commit
 
     // A void attempt (db.h) must leave no trace. A table that keeps anything in memory, other than
     // in RecentRows, needs a line in one of these functions.
     struct Memory {
         State state;
         TreeTable::Unwritten tree;
+        SessionTable::Slots slots;
         bool has_late_tables = false;
     };
-    Memory memory() const { return {state, tree.unwritten(), late.exist()}; }
+    Memory memory() const {
+        return {state, tree.unwritten(), sessions.unwritten_slots(), late.exist()};
+    }
     void restore(const Memory& earlier);  // after a rollback to that moment
     void forget_derived();                // after reads that have missed rows
 
