@@ -147,6 +147,7 @@ void RaftDriver::fail_waiters(const Status& why) {
 void RaftDriver::stepped(raft::Update& update) {
     if (update.soft_state) follow_role();
     if (leadership_) leadership_->follow(update);
+    if (!update.commit.empty()) proposals_.committed(update.commit.back().index);
     for (const raft::ReadState& read : update.reads) reads_.confirmed(read.context, read.index);
     const Status lost(Errc::not_leader, "not the leader, or no longer");
     for (uint64_t context : update.reads_failed) reads_.failed(context, lost);

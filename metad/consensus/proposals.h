@@ -2,7 +2,7 @@
 // The commands and the reads that wait, from the question to the answer.
 //
 // A command waits for the next batch of the log, then for its entry to be applied. Commands that
-// arrive while a batch is on its way form the next one; many of them start at once. A batch costs a
+// arrive before a batch is committed form the next one; many of them start at once. A batch costs a
 // sync and a message at every member, whatever its size. Reads that arrive together ask the core
 // under one number, and then wait for the index that it names.
 //
@@ -47,7 +47,8 @@ public:
     bool due() const {
         constexpr size_t kWorthABatch = 64;
         if (next_done_.empty()) return false;
-        return appended_.empty() || next_done_.size() >= kWorthABatch ||
+        const bool all_committed = appended_.empty() || appended_.rbegin()->first <= committed_;
+        return all_committed || next_done_.size() >= kWorthABatch ||
                next_bytes_ >= kMaxBytesPerAppend / 2;
     }
     // All that wait become one batch of the log; `step` gives it to the core.
@@ -67,6 +68,7 @@ public:
     void appended(LogIndex index, Term term, ProposeDone done) {
         appended_.emplace(index, Waiter{term, std::move(done)});
     }
+    void committed(LogIndex index) { committed_ = index; }
     // The entry at `index`, of `term`, was applied with `reply`.
     void applied(LogIndex index, Term term, Bytes reply) {
         const auto found = appended_.find(index);
@@ -100,6 +102,7 @@ private:
     std::vector<ProposeDone> next_done_;
     uint64_t next_bytes_ = 0;
     std::map<LogIndex, Waiter> appended_;
+    LogIndex committed_;
 };
 
 class Reads {

@@ -41,6 +41,20 @@ TEST_CASE("commands that arrive while a batch is on its way are the next one") {
     CHECK(answers == "-a-");
 }
 
+TEST_CASE("the next batch is due when the last one is committed, before it is applied") {
+    Proposals proposals(3, 1 << 20);
+    int answers = 0;
+    const auto count = [&](const Result<Bytes>&) { ++answers; };
+    proposals.appended(LogIndex{5}, Term{2}, count);
+    proposals.appended(LogIndex{6}, Term{2}, count);
+    proposals.add(Bytes(1), count);
+    proposals.committed(LogIndex{5});
+    CHECK_FALSE(proposals.due());
+    proposals.committed(LogIndex{6});
+    CHECK(proposals.due());
+    CHECK(answers == 0);
+}
+
 TEST_CASE("reads that arrive together ask once, and wait until their index is applied") {
     Reads reads;
     int answered = 0;
