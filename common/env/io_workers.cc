@@ -2,6 +2,7 @@
 #include "common/env/io_workers.h"
 
 #include <pthread.h>
+#include <semaphore.h>
 
 #include <algorithm>
 #include <atomic>
@@ -21,6 +22,25 @@ constexpr Nanos kExitPatience = 2 * kSecond;
 // Waits are counted in slices, so that a suspended process does not blame its disks.
 constexpr Nanos kWaitSlice = 100 * kMillisecond;
 
+// A wake-up through a condition variable costs a third system call, for its mutex, and
+// std::counting_semaphore spins before it sleeps.
+class Semaphore {
+public:
+    Semaphore() { sem_init(&semaphore_, 0, 0); }
+    ~Semaphore() { sem_destroy(&semaphore_); }
+    Semaphore(const Semaphore&) = delete;
+    Semaphore& operator=(const Semaphore&) = delete;
+
+    void release() { sem_post(&semaphore_); }
+    void acquire() {
+        while (sem_wait(&semaphore_) != 0) {  // interrupted by a signal
+        }
+    }
+
+private:
+    sem_t semaphore_{};
+};
+
 // Threads start on demand. One that posts a completion to an idle loop runs it too (real_loop.h),
 // which saves a wake-up. It does not count as idle meanwhile, so that task may call wait().
 // If the system refuses a thread, the caller runs the job.
@@ -31,7 +51,7 @@ public:
     ~IoThreads() override {
         std::unique_lock lock(shared_->mutex);
         shared_->stopped = true;
-        shared_->has_job.notify_all();
+        for (size_t i = 0; i < threads_.size(); ++i) shared_->has_job.release();
         if (limit_) limit_ = std::min(*limit_, kExitPatience);
         shared_->abandoned = !await(lock, [this] { return shared_->calling.empty(); });
         if (shared_->abandoned) shared_->disk_lock = disk_lock_;
@@ -57,7 +77,7 @@ public:
         shared_->jobs.push_back({std::move(step), std::move(done)});
         ++shared_->unfinished;
         lock.unlock();
-        shared_->has_job.notify_one();
+        shared_->has_job.release();
     }
 
     bool wait() override {
@@ -88,7 +108,8 @@ private:
     };
     struct Shared {
         std::mutex mutex;
-        std::condition_variable has_job, finished;
+        Semaphore has_job;  // released once for each job, and for each thread at the end
+        std::condition_variable finished;
         std::deque<Work> jobs;
         size_t idle = 0;
         size_t unfinished = 0;
@@ -143,9 +164,9 @@ private:
     }
 
     static void work(const std::shared_ptr<Shared>& shared, Loop* loop) {
-        std::unique_lock lock(shared->mutex);
         while (true) {
-            shared->has_job.wait(lock, [&] { return shared->stopped || !shared->jobs.empty(); });
+            shared->has_job.acquire();
+            std::unique_lock lock(shared->mutex);
             if (shared->stopped) return;
             Work job = std::move(shared->jobs.front());
             shared->jobs.pop_front();
