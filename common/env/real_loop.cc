@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <array>
+#include <tuple>
 #include <utility>
 
 #include "common/base/assert.h"
@@ -32,10 +33,10 @@ void poll_for(int poll_fd, int fd, uint32_t events) {
     LFS_ASSERT(epoll_ctl(poll_fd, EPOLL_CTL_ADD, fd, &event) == 0);
 }
 
+// One read resets a timerfd or an eventfd.
 void empty(int fd) {
-    uint64_t ignored = 0;
-    while (read(fd, &ignored, sizeof ignored) > 0) {
-    }
+    uint64_t count = 0;
+    std::ignore = read(fd, &count, sizeof count);
 }
 
 // The loop's own thread looks at descriptors after so many tasks, or after this time: a task may
@@ -328,7 +329,15 @@ bool RealLoop::look(int timeout, bool* rang) {
             continue;
         }
         std::lock_guard lock(watch_mutex_);
-        if (auto found = watched_.find(fd); found != watched_.end()) tasks.push_back(found->second);
+        const auto found = watched_.find(fd);
+        if (found == watched_.end()) continue;
+        tasks.push_back(found->second);
+        // The last bytes and the hang-up can share one edge. A reader that stops after a short read
+        // needs a run for each. unwatch() in the first run cancels the second.
+        if ((events[static_cast<size_t>(i)].events & EPOLLRDHUP) == 0) continue;
+        tasks.push_back(std::make_shared<Task>([watcher = std::weak_ptr(found->second)] {
+            if (const auto task = watcher.lock()) (*task)();
+        }));
     }
     if (tasks.empty()) return true;
     std::lock_guard lock(mutex_);

@@ -138,7 +138,7 @@ void NngConnection::on_received(int rv, size_t count) {
     deliver(std::move(got));
 }
 
-void NngConnection::deliver(Reception got) {
+void NngConnection::deliver(Reception got, bool reads_on) {
     const Status& status = got.status;
     received_ += got.bytes;
     frames_since_reception_ = 0;
@@ -156,7 +156,7 @@ void NngConnection::deliver(Reception got) {
         return failed(no_hello_in_time());
     if (got.end != 0)
         return on_received(got.end == NngDescriptor::kEnded ? NNG_ECONNSHUT : NNG_ECONNRESET, 0);
-    receive();
+    if (reads_on) receive();
 }
 
 void NngConnection::on_sent(int rv, size_t count) {
@@ -190,13 +190,15 @@ void NngConnection::watch_socket() {
     if (!hub_->loop_reads || !socket_.open(stream_.get())) return;
     enable_keepalive(socket_.fd());  // NNG can enable it, but cannot set its times
     const bool watched = hub_->loop.watch(socket_.fd(), [weak = weak_from_this()] {
-        if (auto self = std::static_pointer_cast<NngConnection>(weak.lock())) self->readable();
+        if (auto self = std::static_pointer_cast<NngConnection>(weak.lock())) self->readable(true);
     });
     if (!watched) socket_.close();
 }
 
 // One read per task, so that every connection gets its turn.
-void NngConnection::readable() {
+// A short read ends an event of the loop: new bytes cause another one, and a hang-up causes two.
+// Other reads go on until they find nothing, because they may stand for events that were skipped.
+void NngConnection::readable(bool is_event) {
     if (state_ != State::open || !socket_.is_open() || worker_receives_) return;
     if (paused_) {
         reads_later_ = true;
@@ -207,7 +209,8 @@ void NngConnection::readable() {
     receive_once(socket_, *speaker_, kReadOnLoopMax, &got);
     if (got.bytes == 0 && got.end == 0) return;
     bulk_credit_ = got.bytes >= kReadOnWorkerMin ? kBulkCredit : std::max(bulk_credit_ - 1, 0);
-    got.has_bulk_payload() ? receive_on_worker(std::move(got)) : deliver(std::move(got));
+    const bool reads_on = !is_event || !got.is_short;
+    got.has_bulk_payload() ? receive_on_worker(std::move(got)) : deliver(std::move(got), reads_on);
 }
 
 void NngConnection::receive_on_worker(Reception begun) {
@@ -234,7 +237,7 @@ void NngConnection::receive() {
         return;
     }
     if (socket_.is_open()) {
-        return hub_->loop.post([self = shared_from_this()] { self->readable(); });
+        return hub_->loop.post([self = shared_from_this()] { self->readable(false); });
     }
     MutableView places[2];
     const size_t count = speaker_->places(places);

@@ -66,10 +66,10 @@ private:
     void go_on_with_hello();
     void opened();
     void receive();
-    void readable();
+    void readable(bool is_event);
     void watch_socket();
     void receive_on_worker(Reception begun);
-    void deliver(Reception got);
+    void deliver(Reception got, bool reads_on = true);
     void speak();
     bool joins_burst();
     void send_burst();

@@ -142,6 +142,7 @@ private:
             is_connected_ = true;
             set_timer(1);
         }
+        has_hung_up_ = (seen.events & EPOLLRDHUP) != 0;
         speak();
         receive();
     }
@@ -176,7 +177,8 @@ private:
         if (!got.status.is_ok()) return end_later(got.status);
         if (got.end != 0)
             return end_later(Status(Errc::disconnected, "the peer closed the connection"));
-        if (got.bytes > 0) hub_->loop.post(if_alive(&SocketLink::receive));
+        if (got.bytes > 0 && (!got.is_short || has_hung_up_))
+            hub_->loop.post(if_alive(&SocketLink::receive));
     }
 
     // An owner that drops the link gets no further event, even while a task still holds it.
@@ -207,6 +209,7 @@ private:
     uint64_t received_ = 0;
     uint64_t sent_ = 0;
     bool is_connected_ = false;
+    bool has_hung_up_ = false;  // no further event will come
     bool is_paused_ = false;
 };
 

@@ -17,15 +17,17 @@ bool Reception::has_bulk_payload() const { return std::ranges::any_of(frames, is
 bool receive_once(NngDescriptor& socket, Speaker& speaker, size_t most, Reception* into) {
     MutableView places[2];
     const size_t count = speaker.places(places);
+    size_t room = 0;
     for (MutableView& place : places) {
-        place = place.first(std::min(place.size(), most));
-        most -= place.size();
+        place = place.first(std::min(place.size(), most - room));
+        room += place.size();
     }
     const ssize_t got = socket.receive(places, count);
     if (got <= 0) {
         into->end = got;
         return false;
     }
+    into->is_short = static_cast<size_t>(got) < room;
     into->bytes += static_cast<uint64_t>(got);
     into->status = speaker.filled(static_cast<size_t>(got), &into->frames);
     return into->status.is_ok();

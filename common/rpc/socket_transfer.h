@@ -13,8 +13,9 @@ namespace lumeofs {
 struct Reception {
     uint64_t bytes = 0;
     std::vector<Frame> frames;
-    Status status;    // of the speaker; the frames before an error are good
-    ssize_t end = 0;  // NngDescriptor::kEnded or kBroken
+    Status status;          // of the speaker; the frames before an error are good
+    ssize_t end = 0;        // NngDescriptor::kEnded or kBroken
+    bool is_short = false;  // the last read emptied the socket, but its end may be pending
 
     bool has_bulk_payload() const;
 };
