@@ -174,7 +174,7 @@ void InodeTable::take(InodeId ino, uint64_t index) {
 void InodeTable::remove(InodeId ino) {
     if (const std::optional<InodeRow> before = load_any(ino)) before_change(*before, nullptr);
     delete_.run(ino);
-    recent_.forget({ino.value});
+    recent_.put({ino.value}, std::nullopt);
 }
 
 InlineTable::InlineTable(Db& db, History& history)
