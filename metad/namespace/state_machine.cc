@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/base/assert.h"
 #include "common/base/planted_bug.h"
 #include "common/base/release.h"
 #include "common/env/file_system.h"
