@@ -20,7 +20,7 @@ TEST_CASE("short read: the last frames and the hang-up share one event") {
     int frames = 1;
     bool avoids_nng = false;
     SUBCASE("one frame") {}
-    SUBCASE("several reads") { frames = 40; }
+    SUBCASE("several reads") { frames = 200; }
     SUBCASE("a plain socket") { avoids_nng = true; }
     Pair pair(Kind::sealed);
     if (avoids_nng) static_cast<NngTransport&>(*pair.client.transport).avoid_nng();
@@ -36,7 +36,7 @@ TEST_CASE("short read: the last frames and the hang-up share one event") {
     REQUIRE(pair.ask(1, bytes_of("ready")).status.is_ok());
     while_not_polling(pair.client, [&] {
         pair.server.on([&] {
-            for (int i = 0; i < frames; ++i) accepted->push(1, Bytes(1'000));
+            for (int i = 0; i < frames; ++i) accepted->push(1, Bytes(10));
             accepted->close();
         });
         CHECK(gone.reaches(1));

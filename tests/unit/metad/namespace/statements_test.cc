@@ -130,12 +130,22 @@ TEST_CASE_FIXTURE(TracedReplica, "savepoint: a void attempt replays the batches 
 
 TEST_CASE_FIXTURE(TracedReplica, "savepoint: replays of random commands keep the state") {
     REQUIRE(command(record::Format{kNewestFormat}.save()).errc == 0);
-    for (int step = 1; step <= 1'800; ++step) {
+    std::vector<uint64_t> cold;  // more pages than SQLite keeps
+    for (int i = 0; i < 150; ++i) {
+        cold.push_back(file(kRoot, std::to_string(i)));
+        write_inline(cold.back(), 0, std::string(3'000, 'x'));
+        replica.follow(log);
+        REQUIRE(replica.state->checkpoint_now().is_ok());
+    }
+    replica.resumes = 0;
+    for (size_t step = 1; step <= 600; ++step) {
         slot = static_cast<uint32_t>(prng_.below(4));
         change();
         if (prng_.chance(1, 8)) cleanup();
-        if (step % 15 == 0) REQUIRE(replica.state->checkpoint_now().is_ok());
-        if (step % 15 == 7) replica.disk.evict("db", replica.random);
+        if (step % 15 == 0) {
+            replica.disk.evict("db", replica.random);
+            write_inline(cold[step / 15], 0, "y");
+        }
         replica.follow(log);
         REQUIRE(replica.state->history() == sm->history());
     }
