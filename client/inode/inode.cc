@@ -73,6 +73,7 @@ void Inode::adopt_grant(const wire::MetaReplyT& reply, bool shared) {
         held = std::make_unique<Held>(cache_budget);
         held->attr.ino = ino;
     }
+    extents.reset();
     held->attr.version = 0;
     held->grower = false;
     if (reply.attr) learn(*reply.attr);
@@ -92,6 +93,7 @@ void Inode::end_lease() {
     lease.end();
     reclaim = Reclaim::none;
     ++serial;
+    extents.reset();
     if (!held) return;
     opens.attr = held->attr;
     held->cache.clear();
@@ -100,6 +102,7 @@ void Inode::end_lease() {
 
 void Inode::void_data() {
     ++serial;
+    extents.reset();
     if (held) held->forget_chunks();
 }
 
@@ -149,6 +152,7 @@ void Inode::write(uint64_t offset, const Buffer& data, int64_t now_ns) {
     }
     unwritten.changed_since_salvage();
     held->cache.drop(offset, data.size());
+    extents.reset();
     held->size = std::max(held->size, end);
     held->modified(now_ns);
 }

@@ -19,6 +19,7 @@
 
 #include "client/base/types.h"
 #include "client/base/view_numbers.h"
+#include "client/inode/extent_map.h"
 #include "client/inode/held.h"
 #include "client/inode/lease.h"
 #include "client/inode/unwritten.h"
@@ -169,6 +170,8 @@ struct Inode {
     Lease lease;
     LeaseUse use;
     std::unique_ptr<Held> held;  // while the lease is held, or taken again
+    // Null after each change and at the end of the lease. A seek that began before keeps its own.
+    std::shared_ptr<ExtentMap> extents;
     Unwritten unwritten;
     Writers writers;
     HandleId last_writer = 0;  // that was opened; it may be closed

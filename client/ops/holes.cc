@@ -54,12 +54,34 @@ void Holes::count_in(const wire::ChunkGrantT& grant, const SetAttrs& cut, const 
 
 // --- lseek
 
-// As much of the layout as one answer holds.
+// As much of the layout as one answer holds, or the next chunk of the lease's layout.
 struct Holes::Window {
     uint64_t size = 0;  // of the file
-    uint64_t end = 0;   // file offset up to which `layout` is complete
+    bool is_inline = false;
+    uint64_t end = 0;  // file offset up to which `layout` is complete
     Layout layout;
+    std::shared_ptr<ExtentMap> extents;
+
+    // False: the leader must be asked.
+    bool take_from(const Held& held, uint64_t offset) {
+        size = held.size;
+        is_inline = held.is_inline;
+        if (is_inline || offset >= size || extents->covers(offset)) return true;
+        const auto& chunks = held.layout.chunks;
+        if (!held.layout.complete && !chunks.contains(chunk_index(offset))) return false;
+        const auto next = chunks.lower_bound(chunk_index(offset));
+        end = next == chunks.end() ? kFileSizeLimit : (uint64_t{next->first} + 1) * kChunkSize;
+        if (next != chunks.end()) layout.chunks.insert(*next);
+        return true;
+    }
 };
+
+// Nobody is changing the file, here or elsewhere.
+bool Holes::may_cache(const Inode& inode) const {
+    const Lease& lease = inode.lease;
+    return lease.held() && !lease.partial() && !lease.forgotten() && !lease.releasing() &&
+           meta_.lease_valid() && !inode.dirty() && !inode.busy();
+}
 
 // A mapping may have changed what the servers know as a hole [104 stores in a hole]. Collecting the
 // stores empties the kernel's cache of the file, so only a hole that may have pages leads to that.
@@ -90,6 +112,12 @@ void Holes::seek_from(const Caller& caller,
     flusher_.flush(inode, [=, this](const Status& flushed) {
         --inode->opens.pending;
         if (!flushed.is_ok()) return done(flushed);
+        const bool caches = may_cache(*inode) && !search.is_layout_stale;
+        const auto window = std::make_shared<Window>();
+        window->extents = caches && inode->extents ? inode->extents : std::make_shared<ExtentMap>();
+        if (caches) inode->extents = window->extents;
+        if (caches && window->take_from(*inode->held, offset))
+            return seek_in(caller, file, offset, search, window, done);
         wire::GetLayoutT op;
         op.ino = inode->ino.value;
         op.first = chunk_index(offset);
@@ -98,19 +126,14 @@ void Holes::seek_from(const Caller& caller,
         meta_.query(caller, op, [=, this](const MetaAnswer& answer) {
             if (!answer.status.is_ok()) return done(answer.status);
             if (!answer.reply.attr) return done(Errc::corrupt);
-            const uint64_t size = answer.reply.attr->size;
-            if (offset >= size) return done(Errc::nxio);
-            if (answer.reply.attr->is_inline) {
-                const uint64_t end = std::min(size, kInlineMax);
-                if (search.what == Seek::hole) return done(std::max(offset, end));
-                return offset < end ? done(offset) : done(Errc::nxio);
-            }
-            auto window = std::make_shared<Window>();
             const uint64_t next = answer.reply.next_index;
-            window->size = size;
+            window->size = answer.reply.attr->size;
+            window->is_inline = answer.reply.attr->is_inline;
             window->end = next == 0 ? kFileSizeLimit : next * kChunkSize;
             window->layout.adopt(answer.reply.grants);
-            seek_in(caller, file, offset, search, window, done);
+            Search wider = search;
+            wider.chunks = std::min<uint64_t>(search.chunks * kSearchWidens, UINT32_MAX);
+            seek_in(caller, file, offset, wider, window, done);
         });
     });
 }
@@ -121,45 +144,42 @@ void Holes::seek_in(const Caller& caller,
                     Search search,
                     const std::shared_ptr<const Window>& window,
                     Done<uint64_t> done) {
-    if (offset >= window->size) {
+    if (offset >= window->size) return done(Errc::nxio);
+    if (window->is_inline) {
+        const uint64_t end = std::min(window->size, kInlineMax);
+        if (search.what == Seek::hole) return done(std::max(offset, end));
+        return offset < end ? done(offset) : done(Errc::nxio);
+    }
+    ExtentMap& extents = *window->extents;
+    if (extents.covers(offset)) offset = extents.find(offset, search.what);
+    if (offset >= window->size)
         return search.what == Seek::hole ? done(window->size) : done(Errc::nxio);
-    }
-    if (offset >= window->end) {
-        search.chunks = std::min<uint64_t>(search.chunks * kSearchWidens, UINT32_MAX);
-        return seek_from(caller, file, offset, search, std::move(done));
-    }
+    if (extents.covers(offset)) return done(offset);
+    if (offset >= window->end) return seek_from(caller, file, offset, search, std::move(done));
+
     const std::map<uint32_t, ChunkPtr>& chunks = window->layout.chunks;
-    const uint32_t index = chunk_index(offset);
-    const uint64_t base = uint64_t{index} * kChunkSize;
-    auto at = chunks.find(index);
-    if (at == chunks.end()) {
-        if (search.what == Seek::hole) return done(offset);
-        auto next = chunks.upper_bound(index);
-        const uint64_t from =
-            next == chunks.end() ? window->end : uint64_t{next->first} * kChunkSize;
-        return seek_in(caller, file, from, search, window, std::move(done));
+    const auto next = chunks.lower_bound(chunk_index(offset));
+    const uint64_t base = next == chunks.end() ? window->end : uint64_t{next->first} * kChunkSize;
+    if (base > offset) {
+        extents.add({offset, base - offset});
+        return seek_in(caller, file, offset, search, window, std::move(done));
     }
-    const uint64_t from = offset - base;
-    const uint64_t to = std::min({kChunkSize, window->size - base, from + search.bytes});
+    // Seeks that walk through the file widen their questions together.
+    const uint64_t walked = offset == extents.known().end() ? extents.known().length : 0;
+    const uint64_t length = std::min(std::min(base + kChunkSize, window->size) - offset,
+                                     std::max(search.bytes, walked));
     search.bytes = std::min(search.bytes * kSearchWidens, kChunkSize);
-    chunks_.extents(file->ino,
-                    at->second,
-                    {{from, to - from}},
-                    [=, this](Result<std::vector<DataRange>> found) {
-                        if (found.code() == Errc::noent)
-                            return seek_from(caller, file, offset, search, done);  // it was cut
-                        if (!found.is_ok()) return done(found.status());
-                        uint64_t position = from;
-                        for (const DataRange& range : *found) {
-                            if (search.what == Seek::data)
-                                return done(base + std::max(range.offset, from));
-                            if (range.offset > position) break;
-                            position = std::max(position, range.offset + range.length);
-                        }
-                        if (search.what == Seek::hole && position < to)
-                            return done(base + position);
-                        seek_in(caller, file, base + to, search, window, done);
-                    });
+    const auto learn = [=, this](const Result<std::vector<DataRange>>& found) {
+        if (found.code() == Errc::noent) {  // the chunk was cut or replaced
+            Search again = search;
+            again.is_layout_stale = true;
+            return seek_from(caller, file, offset, again, done);
+        }
+        if (!found.is_ok()) return done(found.status());
+        window->extents->add({offset, length}, base, *found);
+        seek_in(caller, file, offset, search, window, done);
+    };
+    chunks_.extents(file->ino, next->second, {{offset - base, length}}, learn);
 }
 
 }  // namespace lumeofs::client

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Holes: where a file has none of its data. Only the chunkds know that to the block: lseek asks
 // them, and so does a truncate that cuts a chunk with holes, for st_blocks.
+// Under a lease, seeks use the known layout and keep the answers in Inode::extents.
 // single-thread: the loop.
 #pragma once
 
@@ -47,8 +48,10 @@ private:
         Seek what = Seek::data;
         uint64_t chunks = 4;       // of the next question to the leader
         uint64_t bytes = 1 << 20;  // of the next one to a chunkd
+        bool is_layout_stale = false;
     };
 
+    bool may_cache(const Inode& inode) const;
     void seek_from(const Caller& caller,
                    const HandlePtr& file,
                    uint64_t offset,

@@ -124,6 +124,7 @@ void Space::end_step(const JobPtr& job, const Status& status) {
     if (inode->lost) return go_on(Status(Errc::io, "the session was ended"));
     Held& held = job->held();
     held.cache.clear();
+    inode->extents.reset();
     if (status.is_ok()) {
         if (!job->has(kFallocateKeepSize) && job->step_end > held.size)
             held.size = held.written_end = job->step_end;

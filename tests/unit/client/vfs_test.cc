@@ -286,7 +286,7 @@ TEST_CASE("data is found however many chunks lie before it") {
     CHECK(*client.seek(file->handle, 0, Seek::data) == 1'101 * kChunkSize - kPage);
     const uint64_t queries = cluster.traffic.queries;
     CHECK(*client.seek(file->handle, kChunks * kChunkSize, Seek::data) == far);
-    CHECK(cluster.traffic.queries - queries == 1);  // however large the hole is
+    CHECK(cluster.traffic.queries - queries == 0);  // the lease has the whole layout
     CHECK(*client.seek(file->handle, 0, Seek::hole) == 0);
 }
 
