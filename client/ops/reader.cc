@@ -138,6 +138,7 @@ void Reader::read_leased(const ReadPtr& read, Done<ReadData> done) {
             });
     }
     const uint64_t share = held.cache.fair_share(read->file);
+    read->file->read_ahead.note_serial(inode->serial);
     const bool is_sequential = read->file->read_ahead.on_read({offset, size}, window_max_, share);
     read_chunks(*read, size, &held.cache, held.layout.chunks, std::move(done));
     if (!inode->held) return;
@@ -164,11 +165,10 @@ void Reader::read_ahead(const Read& read, uint64_t end) {
     const uint64_t limit = std::min(held.size, inode->lease.span().end_offset());
     prefetch(inode, end, std::min(ahead.window_end(), limit), file);
     if (offset / kReadAheadSegment == end / kReadAheadSegment) return;
-    for (const DataRange& lane : ahead.lanes()) {
-        if (lane.offset >= limit) return;
+    for (const DataRange& lane : ahead.lanes(limit)) {
         const uint32_t index = chunk_index(lane.offset);
         if (held.layout.knows(index, index)) {
-            prefetch(inode, lane.offset, std::min(lane.end(), limit), file);
+            prefetch(inode, lane.offset, lane.end(), file);
         } else if (!std::exchange(ahead.awaits_layout, true)) {
             Caller caller = read.caller;
             caller.fate = nullptr;  // the query outlives this read
