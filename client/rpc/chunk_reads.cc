@@ -81,9 +81,11 @@ ChunkClient::ReadPtr ChunkClient::new_read(InodeId ino,
     read->length = range.length;
     read->done = std::move(done);
     // The same megabytes go to the same member, which may have them in memory.
-    // A stream's default window of 16 MiB must divide evenly among three replicas.
-    const uint64_t runs = range.length > FlowWindow::kSmallBytes ? 3 : 4;
-    read->start = read->chunk->grant.chunk + range.offset * runs / (uint64_t{16} << 20);
+    // A stream's default window of 16 MiB has a run for each of three replicas. They take turns
+    // with the odd megabyte, or one disk would hold the others up.
+    const uint64_t mib = range.offset >> 20;
+    const bool is_small = range.length <= FlowWindow::kSmallBytes;
+    read->start = read->chunk->grant.chunk + (is_small ? mib / 4 : (3 * mib + mib / 16 % 3) / 16);
     read->settled = events_.reads_settled(ino) && !read->chunk->grant.stripe;
     if (read->settled) read->start = 0;
     hedge_bytes_ = std::min(hedge_bytes_ + range.length / kHedgeShare, kHedgeBurstBytes);
