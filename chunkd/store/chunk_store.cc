@@ -170,6 +170,9 @@ std::vector<Disk*> ChunkStore::disks_for_new(ChunkId origin, StorageClass wanted
         if (free == 0) continue;
         const DiskLoad load = disk->load();
         const auto busy = double(disk->streams());
+        // Equal disks keep their order, so that consecutive chunks get different ones. A tie would
+        // go to the disk that has been emptiest, which is the one that has just had its turn.
+        const double phase = double(i) / double(disks_.size());
         const bool has_origin = origin && disk->chunks().shows({0, origin});
         ranked.push_back(
             {{load.stalled,
@@ -178,7 +181,7 @@ std::vector<Disk*> ChunkStore::disks_for_new(ChunkId origin, StorageClass wanted
               !has_origin,
               wanted && disk->storage_class() != wanted,
               load.slow,
-              free < kChunkSize ? -double(free) : busy - due_[i]},
+              free < kChunkSize ? -double(free) : busy + phase - due_[i]},
              disk});
     }
     std::ranges::stable_sort(ranked, {}, [](const auto& one) { return one.first; });
