@@ -197,7 +197,11 @@ void ChunkClient::transfer(uint64_t id, uint64_t chunk, Transfer request) {
                 waits.note(loop_.now(), bytes, loop_.now() - sent, reply.service_us * kMicrosecond);
                 further_disks_ += reply.disks - std::exchange(node->second.disks, reply.disks);
             }
-            window.finish(ticket, status);
+            // A server's only disk may hold its metadata too, and keeps the short queue.
+            window.finish(
+                ticket,
+                status,
+                queued->reply_bytes == 0 && reply.disks > 1 && disk_limited_write_rate() > 0);
             queued->reply(status, std::move(reply), std::move(data));
         };
         call(id,
@@ -231,6 +235,13 @@ void ChunkClient::write(
     if (!is_large) return send_write(number);
     unsummed_.push_back(number);
     if (unsummed_.size() == 1) checksum_next();
+}
+
+uint64_t ChunkClient::chunks_being_written(uint64_t at_most) const {
+    std::set<uint64_t> chunks;
+    for (auto next = writes_.begin(); next != writes_.end() && chunks.size() < at_most; ++next)
+        chunks.insert(next->second.chunk->grant.chunk);
+    return chunks.size();
 }
 
 // One at a time, so that a stream reaches the disks in order.

@@ -54,7 +54,7 @@ void FlowWindow::start_waiting(bool stalled) {
         stall_timer_.start(kStallTime, [this] { start_waiting(true); });
 }
 
-void FlowWindow::finish(Ticket ticket, const Status& status) {
+void FlowWindow::finish(Ticket ticket, const Status& status, bool awaited_commits) {
     const Flight flight = flights_.extract(ticket).mapped();
     if (!flight.overtaken) counted_bytes_ -= flight.bytes;
     ChunkFlights& of_chunk = by_chunk_.at(flight.chunk);
@@ -63,9 +63,10 @@ void FlowWindow::finish(Ticket ticket, const Status& status) {
     if (of_chunk.bytes == 0) by_chunk_.erase(flight.chunk);
     if (status.is_ok()) {
         stall_timer_.stop();
-        if (!flight.overtaken) measure(flight);
+        if (!flight.overtaken) measure(flight, (awaited_commits ? 2 : 1) * kQueueTime);
+        const Nanos overtaken_after = (awaited_commits ? 4 : 1) * kQueueTime;
         for (auto& [number, older] : flights_) {
-            if (flight.sent - older.sent < kQueueTime) break;
+            if (flight.sent - older.sent < overtaken_after) break;
             if (std::exchange(older.overtaken, true)) continue;
             counted_bytes_ -= older.bytes;
             ++by_chunk_.at(older.chunk).overtaken;
@@ -80,7 +81,7 @@ void FlowWindow::finish(Ticket ticket, const Status& status) {
 }
 
 // The rate is what was delivered while this transfer was in flight.
-void FlowWindow::measure(const Flight& flight) {
+void FlowWindow::measure(const Flight& flight, Nanos queue_time) {
     const Nanos now = loop_.now();
     const Nanos latency = std::max(now - flight.sent, kMicrosecond);
     if (base_latency_ == 0 || latency < base_latency_ || now - base_latency_at_ > kBaseLatencyAge) {
@@ -89,7 +90,7 @@ void FlowWindow::measure(const Flight& flight) {
         base_latency_at_ = now;
     }
     delivered_ += flight.bytes;
-    const Nanos target = base_latency_ + kQueueTime;
+    const Nanos target = base_latency_ + queue_time;
     const double rate = double(delivered_ - flight.delivered_before) / double(latency);
     const auto fitting = static_cast<uint64_t>(rate * double(target));
     // A quick transfer in a half-empty window understates the rate, so only a late one shrinks it.

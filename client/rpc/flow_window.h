@@ -6,6 +6,10 @@
 // time out. Chunks may lie on different disks, so they take turns: the one with the least in flight
 // sends next, a few transfers in a row to save seeks.
 //
+// A write on a busy disk waits for two group commits: the running one and its own. Each costs
+// several seeks, so the caller can allow kQueueTime for both. Such writes also finish far out of
+// order on different disks, without being blocked.
+//
 // A chunk may block on its own, for example on a silent replica. So when nothing completes for
 // kStallTime, each waiting chunk may send one transfer: healthy chunks continue, and all others
 // detect their failure in parallel. A transfer that is clearly overtaken stops counting, and holds
@@ -44,7 +48,7 @@ public:
     void submit(Transfer transfer);
     // After a timeout or a lost connection the chunk's waiting transfers fail too, so that they go
     // to another server together and not one window at a time.
-    void finish(Ticket ticket, const Status& status);
+    void finish(Ticket ticket, const Status& status, bool awaited_commits = false);
     bool is_full() const { return counted_bytes_ >= limit_; }
     void clear();
 
@@ -59,7 +63,7 @@ private:
 
     std::list<Transfer>::iterator next_to_start();
     void start_waiting(bool stalled = false);
-    void measure(const Flight& flight);
+    void measure(const Flight& flight, Nanos queue_time);
 
     Loop& loop_;
     std::list<Transfer> waiting_;
