@@ -57,7 +57,8 @@ void ClosedFiles::add(const InodePtr& inode, Nanos closed_at) {
         if (is_memory_short() && used_.bytes > account_.budget().limit() / kUsedShare)
             compact_one();
     }
-    const uint64_t bytes = DenseTable<Whole>::kBytesPerRow + heap_bytes_of(*inode->held);
+    const uint64_t bytes = DenseTable<Whole>::kBytesPerRow + heap_bytes_of(*inode->held) +
+                           (inode->extents ? inode->extents->heap_bytes() : 0);
     put(inode->opened_ahead ? ahead_ : used_, Whole{inode->ino, inode, closed_at, bytes});
 }
 
