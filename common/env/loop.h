@@ -47,6 +47,7 @@ public:
     }
     // Runs `ready` whenever the descriptor has become readable, or its other side has closed it,
     // since the last time: it then reads until nothing is left. May still run once after unwatch().
+    // A hang-up runs it twice, so the reader of a socket may stop after a short read.
     // False: this loop cannot wait for descriptors.
     virtual bool watch(int /*fd*/, Task /*ready*/) { return false; }
     virtual void unwatch(int /*fd*/) {}
