@@ -14,6 +14,8 @@ namespace {
 constexpr size_t kNamesAtOnce = 512;
 constexpr size_t kSubdirectoryNodeBytes = 48;
 constexpr size_t kIndexNodeBytes = 48;
+// The index of a longer listing could push its own directory out of the cache.
+constexpr size_t kFollowedMax = size_t{256} * 1024;
 
 size_t hash_of_name(std::string_view name) { return std::hash<std::string_view>()(name); }
 
@@ -47,7 +49,7 @@ bool KeptListing::is_current(const Attr& dir) const {
 
 void KeptListing::follow(const Edit& edit, uint64_t version, InodeId parent) {
     if (!at_end_ || last_cookie_ == 0 || version_ != version - 1) return;
-    if (planted_bug("client.listing_outlives_change")) return;
+    if (names_.size() > kFollowedMax || planted_bug("client.listing_outlives_change")) return;
     Name* source = find(edit.removed);
     if (!source && !edit.removed.empty()) return;
     if (!edit.added.empty()) {
