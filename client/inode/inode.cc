@@ -96,6 +96,7 @@ void Inode::end_lease() {
     extents.reset();
     if (!held) return;
     opens.attr = held->attr;
+    use.had_quota = !held->quota_accounts.empty();
     held->cache.clear();
     if (!planted_bug("client.keep_grant_after_lease")) held.reset();
 }

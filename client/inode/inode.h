@@ -90,6 +90,7 @@ struct LeaseUse {
     Nanos read_at = 0;
     uint64_t bytes_written = 0;  // under this lease
     bool scattered = false;      // the last partial lease was of little use
+    bool had_quota = false;      // when the last lease ended
     uint64_t version_read = 0;   // by the last read without a lease
     int quiet_reads = 0;         // consecutive reads of that version
 };

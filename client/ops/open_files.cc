@@ -509,7 +509,9 @@ void OpenFiles::linger(const InodePtr& inode) {
     inode->opens.linger_until = loop_.now() + (inode->lease.held() ? kLinger : kGatherReleases);
     // A series of files is released together. A single one may be handed over to another host.
     const bool is_in_series = loop_.now() < std::exchange(series_until_, loop_.now() + kLinger);
-    if (is_in_series || inode->unwritten.goes_with_names())
+    // Without a lease, nothing tells us that it was removed, and it counts until its release.
+    const bool holds_quota = inode->use.had_quota && !inode->lease.held();
+    if ((is_in_series && !holds_quota) || inode->unwritten.goes_with_names())
         inode->opens.linger_until += kLinger - inode->opens.linger_until % kLinger;
     lingering_.emplace(inode->opens.linger_until, inode);
     if (lingering_.size() > kLingeringMax) return run_lingering();
@@ -543,6 +545,7 @@ void OpenFiles::end_linger(InodeId ino) {
     auto at = std::find_if(from, to, [&](const auto& entry) { return entry.second == inode; });
     if (at != to) lingering_.erase(at);
     inode->opens.lingering = false;
+    inode->opens.wanted_elsewhere = true;  // or it lingers again once a commit has ended its lease
     close(inode, false);
 }
 
