@@ -96,7 +96,7 @@ void Inodes::learn(const wire::MetaReplyT& reply) {
     const auto learn_one = [this](const wire::AttrT* attr) {
         const InodePtr inode = attr && attr->mode != 0 ? find(InodeId{attr->ino}) : nullptr;
         if (inode && inode->lease.held()) inode->learn(*attr);
-        if (inode && attr->nlink == 0) losses_.removed(inode->ino);
+        if (attr && attr->mode != 0 && attr->nlink == 0) losses_.removed(InodeId{attr->ino});
         if (attr && attr->nlink == 0) evict(InodeId{attr->ino});
     };
     learn_one(reply.attr.get());

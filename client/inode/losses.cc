@@ -46,6 +46,10 @@ uint8_t flags_of(const Handle& file) { return file.may_map() ? 0 : LossEntry::kW
 
 bool has_name(const Handle& file) { return !file.inode->held || file.inode->held->attr.nlink > 0; }
 
+void end_refusals(LossTable& lost, InodeId ino) {
+    lost.erase_if(lost.of(LossKind::refusal, ino), [](const auto&, const auto&) { return true; });
+}
+
 Status dead_handle() { return {Errc::io, "the session was ended"}; }
 
 Status marked_file(Errc error) {
@@ -127,6 +131,7 @@ void Losses::data_renumbered(const Inode& inode) {
 }
 
 void Losses::removed(InodeId ino) {
+    end_refusals(lost_, ino);
     for (const LossKind kind : {LossKind::data, LossKind::appends}) {
         exposed_.erase_if(exposed_.of(kind, ino),
                           [](const auto& key, const auto&) { return key.handle == 0; });
@@ -387,6 +392,7 @@ void Losses::rewritten(InodeId ino, bool wholly) {
     if (wholly || !has_unaware_writer(ino)) forget_mark(ino);
     if (!wholly) return;
     lost_.erase({LossKind::open_error, ino});
+    end_refusals(lost_, ino);
     forget_sync_error(ino);
 }
 

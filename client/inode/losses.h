@@ -9,7 +9,7 @@
 //       link nothing. After a lost directory operation, the author can create nothing either.
 //   L4  A fence binds no other user, unless it is root's. It spares the removal of files that were
 //       created later, and a lack of space never stops a removal.
-//   L5  A copy has no mark. So a marked file cannot be opened for reading by an author who is
+//   L5  A copy has no mark. So a marked file cannot be opened read-only by an author who is
 //       fenced, or who has failed to rename or link it. Others can: databases recover from it.
 //
 // A failed write-back, a conflict after an outage and a crash all turn exposures into losses here.
@@ -25,6 +25,11 @@
 #include "client/inode/loss_table.h"
 
 namespace lumeofs::client {
+
+// The flags for L5. The leader also refuses to rename an empty file that it only suspects (R3).
+inline uint32_t flags_with_suspicion(const Attr& file) {
+    return file.flags | (file.size == 0 ? InodeFlags::kIncomplete : 0);
+}
 
 class Losses {
 public:

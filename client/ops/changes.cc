@@ -308,7 +308,7 @@ MetaDone Changes::noting_refusal(const Change& change, MetaDone done) {
         const MetaDone note =
             [this, caller, done, status = answer.status](const MetaAnswer& found) {
                 if (const Result<Attr> attr = attr_of(found))
-                    inodes_.losses().refused(caller, attr->ino, attr->flags);
+                    inodes_.losses().refused(caller, attr->ino, flags_with_suspicion(*attr));
                 done({status, {}});
             };
         name.empty() ? names_.getattr({}, ino, note) : names_.lookup({}, ino, name, note);

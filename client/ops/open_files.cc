@@ -277,7 +277,7 @@ void OpenFiles::check_reader(const Handle& file, const Caller& caller, const Sta
         losses.admit(caller, Losses::Act::read, file.ino, InodeFlags::kLostData).is_ok())
         return done(Status());
     attributes_.getattr(caller, file.ino, [=, &losses](const Result<Attr>& attr) {
-        done(attr ? losses.admit(caller, Losses::Act::read, attr->ino, attr->flags)
+        done(attr ? losses.admit(caller, Losses::Act::read, attr->ino, flags_with_suspicion(*attr))
                   : attr.status());
     });
 }

@@ -26,6 +26,7 @@ TEST_CASE("a file that lost data gets no new name on any host, but can be remove
         t.check_marked(t.other);
         CHECK(t.other.open(t.file, 0).code() == Errc::io);
         CHECK(t.as(kAuthor).unlink(t.parent, "new").is_ok());  // in spite of the fence
+        CHECK_FALSE(t.mount->vfs->parts().losses().has(client::LossKind::refusal));
     }
 }
 
