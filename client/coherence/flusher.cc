@@ -17,8 +17,6 @@ namespace lumeofs::client {
 namespace {
 
 constexpr Nanos kAllocateAgain = 100 * kMillisecond;
-constexpr uint64_t kDisksPerChunk = 3;
-constexpr uint64_t kWriteLanesMax = 4;  // chunks that one stream keeps in progress
 
 }  // namespace
 
@@ -472,11 +470,8 @@ void Flusher::touch(Inode& inode) {
 // A larger buffer spans more chunks, and so more disks. It holds at most what they write in half
 // of kDirtyAgeMax, because the end of a chunk waits twice as long as the average byte.
 void Flusher::borrow_from(CacheBudget& cache) {
-    const uint64_t lanes = std::min(chunks_.disks() / kDisksPerChunk, kWriteLanesMax);
-    uint64_t rate = lanes > 1 ? chunks_.disk_limited_write_rate() : 0;
-    // Idle disks count too, or the buffer would never reach them. A smaller one cannot anyway.
-    if (rate > 0 && dirty_limit_ >= kChunkSize)
-        rate = rate * lanes / std::max<uint64_t>(chunks_.chunks_being_written(lanes), 1);
+    constexpr uint64_t kDisksMin = 6;  // for two chunks
+    const uint64_t rate = chunks_.disks() >= kDisksMin ? chunks_.disk_limited_write_rate() : 0;
     const uint64_t timely = rate * uint64_t{kDirtyAgeMax / kSecond} / 2;
     const uint64_t wanted = std::min({timely, 3 * dirty_limit_, 3 * kChunkSize});
     const auto excess = [](uint64_t bytes, uint64_t over) { return bytes - std::min(bytes, over); };

@@ -237,13 +237,6 @@ void ChunkClient::write(
     if (unsummed_.size() == 1) checksum_next();
 }
 
-uint64_t ChunkClient::chunks_being_written(uint64_t at_most) const {
-    std::set<uint64_t> chunks;
-    for (auto next = writes_.begin(); next != writes_.end() && chunks.size() < at_most; ++next)
-        chunks.insert(next->second.chunk->grant.chunk);
-    return chunks.size();
-}
-
 // One at a time, so that a stream reaches the disks in order.
 void ChunkClient::checksum_next() {
     while (!unsummed_.empty() && !writes_.contains(unsummed_.front())) unsummed_.pop_front();

@@ -115,7 +115,6 @@ public:
     uint64_t disks() const { return nodes_.size() + further_disks_; }
     bool disks_limit_reads() const { return read_waits_.limited_rate(loop_.now()) > 0; }
     uint64_t disk_limited_write_rate() const { return write_waits_.limited_rate(loop_.now()); }
-    uint64_t chunks_being_written(uint64_t at_most) const;
 
     uint64_t requests_sent() const { return requests_sent_; }
     uint64_t retries() const { return retries_; }

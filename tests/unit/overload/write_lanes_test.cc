@@ -24,29 +24,11 @@ struct FourDisks {
             REQUIRE(mount.write(file, index * kChunkSize, Bytes(kReadBytes, 1)));
         REQUIRE(mount.fsync(file).is_ok());
     }
-    // The largest buffer until the disks have taken so many bytes.
-    uint64_t stream_until(uint64_t stored) {
-        const Bytes piece(kMiB, 1);
-        uint64_t most = 0;
-        for (uint64_t at = 0; at < stored + mount.vfs->status().dirty_bytes; at += kMiB) {
-            REQUIRE(mount.write(file, at, piece));
-            most = std::max(most, mount.vfs->status().dirty_bytes);
-        }
-        return most;
-    }
 
     Cluster cluster;
     TestClient mount{cluster};
     HandleId file = 0;
 };
-
-TEST_CASE("write lanes: the buffer grows to reach idle disks, unless they are too slow") {
-    const ClientOptions limits;
-    const uint64_t buffer = FourDisks(20'000'000).stream_until(28 * kMiB);
-    CHECK(buffer >= 3 * limits.dirty_limit / 2);
-    CHECK(buffer <= limits.dirty_limit + limits.cache_limit);
-    CHECK(FourDisks(4'000'000).stream_until(16 * kMiB) <= limits.dirty_limit + kMiB);
-}
 
 TEST_CASE("write lanes: a busy disk has data for two group commits in flight") {
     constexpr uint64_t kDiskRate = 10 * kMiB;
