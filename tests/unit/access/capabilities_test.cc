@@ -20,6 +20,7 @@ struct TwoFiles {
         REQUIRE(i.tell(open).errc == 0);
         auto lease = about<wire::AcquireLeaseT>(ours);
         lease.mode = wire::LeaseMode::write;
+        lease.transient = true;  // the owner may not have released the file yet
         REQUIRE(i.tell(lease).errc == 0);
         auto allocate = about<wire::AllocateT>(ours);
         allocate.count = 1;
