@@ -35,7 +35,9 @@ os.read(0, 1)"""
 # Like a service, it opens the database again after an error. SQLite calls a failed read corruption.
 BOOKKEEPER = """import os, sqlite3, sys
 database, errors = None, 0
-for row in range(int(sys.argv[1])):
+for row in range(int(sys.argv[1]) + 4):
+    if row >= int(sys.argv[1]) and database:
+        break
     try:
         database = database or sqlite3.connect("db", timeout=120, isolation_level=None)
         database.execute("create table if not exists paid(id, receipt)")
@@ -216,7 +218,7 @@ class Sqlite(Job):
         assert self.reported() <= rows, f"the commits {self.reported() - rows} are lost"
 
     def is_done(self):
-        return self.steps + 3 in self.reported()
+        return max(self.reported(), default=0) >= self.steps + 3
 
 
 JOBS = (Replace, CopyAndRemove, Sqlite, PublishTree, Gzip, Rsync, GitCommit)
