@@ -23,13 +23,14 @@ struct stat to_stat(const client::Attr& attr) {
     out.st_uid = attr.uid;
     out.st_gid = attr.gid;
     out.st_rdev = attr.rdev;
-    // tar does not open empty files, so it would not notice that the data is lost.
+    // tar does not open an empty file, and `cp -u` does not replace a newer one, so neither would
+    // notice that the data is lost.
     const bool lacks_data = (attr.flags & InodeFlags::kDataPending) != 0;
     out.st_size = static_cast<off_t>(lacks_data && attr.size == 0 ? 1 : attr.size);
     out.st_blksize = 4096;
     out.st_blocks = static_cast<blkcnt_t>((attr.allocated + 511) / 512);
     out.st_atim = to_timespec(attr.atime);
-    out.st_mtim = to_timespec(attr.mtime);
+    out.st_mtim = lacks_data ? timespec{} : to_timespec(attr.mtime);
     out.st_ctim = to_timespec(FileTime::of(attr.ctime_ns));
     return out;
 }

@@ -164,12 +164,14 @@ Bytes statx_reply(const client::Attr& attr) {
     out.stx_gid = attr.gid;
     out.stx_mode = static_cast<uint16_t>(attr.mode);
     out.stx_ino = attr.ino.value;
-    out.stx_size = static_cast<uint64_t>(to_stat(attr).st_size);
+    const struct stat shown = to_stat(attr);
+    out.stx_size = static_cast<uint64_t>(shown.st_size);
     out.stx_blocks = (attr.allocated + 511) / 512;
     out.stx_atime = to_timestamp(attr.atime);
     out.stx_btime = to_timestamp(FileTime::of(attr.btime_ns));
     out.stx_ctime = to_timestamp(FileTime::of(attr.ctime_ns));
-    out.stx_mtime = to_timestamp(attr.mtime);
+    out.stx_mtime.tv_sec = shown.st_mtim.tv_sec;
+    out.stx_mtime.tv_nsec = static_cast<uint32_t>(shown.st_mtim.tv_nsec);
     out.stx_rdev_major = major(attr.rdev);
     out.stx_rdev_minor = minor(attr.rdev);
     Bytes reply(32 + sizeof out);
