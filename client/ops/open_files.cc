@@ -53,7 +53,8 @@ OpenFiles::OpenFiles(Loop& loop,
 
 void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Opened> done) {
     if (inodes_.wait_for_cut(ino, [=, this] { open(caller, ino, flags, done); })) return;
-    if ((flags & OpenMode::kInternal) == 0) {
+    // A program that empties the file does not depend on what it has lost.
+    if ((flags & (OpenMode::kInternal | OpenMode::kTruncate)) == 0) {
         if (Status lost = inodes_.losses().tell_open(ino); !lost.is_ok()) return done(lost);
     }
     const uint32_t as_stored = inodes_.losses().was_open_at_loss(ino) ? OpenMode::kAsStored : 0;

@@ -75,6 +75,14 @@ TEST_CASE("a file that is rewritten or touched right after its loss is not marke
     }
 }
 
+TEST_CASE("a file that was lost after its close is replaced at the first attempt") {
+    Losing t;
+    t.lose_closed_file(Cause::restart);
+    t.rewrite(t.as(kAuthor));
+    CHECK(t.mount->open(t.file, 0).is_ok());
+    CHECK(t.elsewhere(t.file) == pattern(2, 50));
+}
+
 TEST_CASE("a writer that goes on after a failed write-back does not end the mark (L2)") {
     Losing t;
     const HandleId handle = t.lose_open_file(Cause::write_back, kWriteOnly);
