@@ -216,6 +216,9 @@ void Salvage::set_attributes() {
 
 void Salvage::finish(const Status& status) {
     if (handle_) files_.release(std::exchange(handle_, nullptr)->id);
+    // A further loss fails the attempt that is under way. Only a second failure is a refusal.
+    is_second_try_ = !status.is_ok() && refusal_.is_ok() && !is_second_try_;
+    if (is_second_try_) return loop_.post([this] { start(); });
     File file = std::move(queue_.front());
     queue_.pop_front();
     const std::string what = file.changes.empty()

@@ -83,6 +83,7 @@ private:
     std::deque<File> queue_;
     HandlePtr handle_;  // of the copy
     Status refusal_;    // of the last attempt
+    bool is_second_try_ = false;
     Nanos progressed_at_ = 0;
     std::vector<StatusDone> waiting_;
     int backoff_ = 0;  // doublings of the pause

@@ -69,6 +69,22 @@ TEST_CASE_FIXTURE(Outage, "the data of a refused commit is saved") {
     CHECK(holds("lost+found-1000/d/f", data_of_size(9'000)));
 }
 
+TEST_CASE_FIXTURE(Outage, "a barrier waits for a recovery copy whose first attempt has failed") {
+    const Opened file = unsynced("f", 9'000);
+    bool has_failed = false;
+    cluster.traffic.rewrite = [&](wire::MutationT& mutation) {
+        auto* commit = mutation.op.AsCommitWrite();
+        if (commit == nullptr) return;
+        if (commit->ino == file.attr.ino.value || !std::exchange(has_failed, true))
+            commit->size = UINT64_MAX;
+    };
+    CHECK(away.close(file.handle).code() == Errc::fbig);
+    CHECK_FALSE(away.sync_all().is_ok());
+    CHECK(has_failed);
+    CHECK(away.vfs->status().recovery_pending == 0);
+    CHECK(holds("lost+found-1000/d/f", data_of_size(9'000)));
+}
+
 TEST_CASE_FIXTURE(Outage, "an overwrite by a client that crashes advances version and times (A5)") {
     const InodeId file = *other.file(kRootInode, "f", kLarge);
     const HandleId reader = other.open(file, 0)->handle, writer = away.open(file, 1)->handle;
