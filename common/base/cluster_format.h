@@ -68,6 +68,8 @@ enum class Feature : uint32_t {
     confirmed_stops = 4,     // a stop has a number, and the clients' confirmations are recorded
     dormant_holders = 4,     // an unlinked file leaves its quotas while its holders are dormant
     export_directories = 4,  // an export rule follows its directory and volume through renames
+    gateway_records = 4,     // S3 gateways are recorded, so that a new leader misses a dead one
+    key_copies = 4,          // the generation of the saved copy of the cluster key is recorded
     loss_marks = 4,          // a file that has lost acknowledged data gets no new name
 };
 
