@@ -66,11 +66,15 @@ enum class Feature : uint32_t {
     writer_notes = 3,           // verdicts on dormant sessions and lost changes are recorded
 
     confirmed_stops = 4,     // a stop has a number, and the clients' confirmations are recorded
+    default_quotas = 4,      // users and groups without a limit of their own have a default one
     dormant_holders = 4,     // an unlinked file leaves its quotas while its holders are dormant
     export_directories = 4,  // an export rule follows its directory and volume through renames
     gateway_records = 4,     // S3 gateways are recorded, so that a new leader misses a dead one
     key_copies = 4,          // the generation of the saved copy of the cluster key is recorded
     loss_marks = 4,          // a file that has lost acknowledged data gets no new name
+    snapshot_locks = 4,      // a snapshot cannot be removed before its time
+    stored_sums = 4,         // the sums of trees know their holes, which count towards no quota
+    trash_bypass = 4,        // a recursive removal can skip the trash, and counts what it keeps
 };
 
 constexpr uint32_t first_format_with(Feature feature) { return static_cast<uint32_t>(feature); }
