@@ -59,6 +59,12 @@ constexpr Rule kRules[] = {
      "SELECT ino, 0 FROM rule WHERE ino>=0 AND ino NOT IN (SELECT ino FROM inode)"},
     {"I22: account {} of an owner has a quota, but no count has begun",
      "SELECT ino, 0 FROM rule WHERE ino<0 AND NOT EXISTS (SELECT 1 FROM tree WHERE ino=1<<63)"},
+    {"I22: row {} counts holes before format 4",
+     "SELECT ino, 0 FROM tree WHERE ino&(1<<61)<>0 AND NOT EXISTS"
+     " (SELECT 1 FROM directive WHERE kind=11 AND amount>=4)"},
+    {"I44: snapshot {} is locked, and is gone",
+     "SELECT node, 0 FROM directive WHERE kind=29"
+     " AND node NOT IN (SELECT id FROM snapshot WHERE length(name)>0)"},
     {"I22: account {} of an owner is stored before format 2",
      "SELECT ino, 0 FROM tree WHERE ino<0 AND NOT EXISTS"
      " (SELECT 1 FROM directive WHERE kind=11 AND amount>=2)"},
@@ -262,21 +268,36 @@ void check_sums(Db& db, std::vector<std::string>* broken) {
     LateTables late(db);
     std::map<InodeId, Sums> stored, counted;
     Statement sums(db, "SELECT * FROM tree"), inodes(db, "SELECT * FROM inode");
-    for (Statement::Cursor row = sums.start(); row.next();)
-        stored[row.id<InodeId>(0)] = {row.u64(1), row.u64(2), row.u64(3)};
+    uint64_t holes_counted_below = 0;
+    for (Statement::Cursor row = sums.start(); row.next();) {
+        const auto key = row.id<InodeId>(0);
+        Sums& of_account = stored[InodeId{key.value & ~kHolesBit}];
+        if (key == holes_row(kBeforeOwners)) {
+            holes_counted_below = row.u64(1);
+        } else if (key == holes_row(key)) {
+            of_account.holes = row.u64(3);
+        } else {
+            of_account = of_account + Sums{row.u64(1), row.u64(2), row.u64(3)};
+        }
+    }
     const uint64_t counted_below = std::exchange(stored[kBeforeOwners], {}).files;
     for (Statement::Cursor cursor = inodes.start(); cursor.next();) {
         const InodeRow row = InodeTable::read(cursor, 0);
-        const std::optional<InodeId> account = TreeTable::account_of(row);
-        const Sums inside = row.is_dir() ? stored[row.ino] : Sums();
-        if (account) counted[*account] = counted[*account] + TreeTable::own(row) + inside;
+        const auto count = [&](InodeId account, Sums part) {
+            if (row.ino.value < holes_counted_below) part.holes = TreeTable::holes_in(row, part);
+            counted[account] = counted[account] + part;
+        };
+        if (const std::optional<InodeId> account = TreeTable::account_of(row)) {
+            count(*account, TreeTable::own(row));
+            if (row.is_dir()) counted[*account] = counted[*account] + stored[row.ino];
+        }
         if (row.has(InodeFlags::kHeld)) {
             for (const InodeId dir : HoldTable(late).quota_dirs(row.ino))
-                counted[unlinked_account(dir)].bytes += TreeTable::own(row).bytes;
+                count(unlinked_account(dir), TreeTable::while_held(row));
         }
         if (row.ino.value >= counted_below) continue;
         for (const InodeId owner : Owner::accounts(row.uid, row.gid))
-            counted[owner] = counted[owner] + TreeTable::for_owners(row);
+            count(owner, TreeTable::for_owners(row));
     }
     for (const auto& [dir, unused] : counted) stored[dir];
     for (const auto& [dir, has] : stored) {

@@ -64,7 +64,8 @@ Result<uint64_t> replace_contents(OpContext& ctx,
     if (!is_unchanged && (to->size != from->size || to->mtime != incomplete_mtime(from->mtime)))
         return Status(Errc::conflict, "it was changed there just now");
     if (to->has(InodeFlags::kProtected)) return Status(Errc::perm);
-    if (const Errc full = check_growth(ctx, *to, from->size, *from); full != Errc::ok)
+    if (const Errc full = check_growth(ctx, *to, {from->size, from->stored_size()}, *from);
+        full != Errc::ok)
         return Status(full);
 
     if (order.number == 0) begin_replacement(ctx, *from, *to);

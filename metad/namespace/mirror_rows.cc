@@ -6,6 +6,7 @@
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/names.h"
 #include "metad/namespace/orphans.h"
+#include "metad/namespace/snapshot_locks.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -71,7 +72,7 @@ bool detach_inode(OpContext& ctx, const wire::AttrT& attr) {
 bool free_mirrored(OpContext& ctx, InodeRow row) {
     if (const std::set<uint64_t>& snapshots = ctx.t.snapshots.of(row.ino); !snapshots.empty()) {
         if (const auto first = ctx.t.snapshots.load(*snapshots.begin()))
-            ctx.t.snapshots.remove(*first);
+            remove_snapshot_row(ctx.t, *first);
         return false;
     }
     row.flags &= ~InodeFlags::kSnapshots;

@@ -7,6 +7,7 @@
 #include "common/base/planted_bug.h"
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/orphans.h"
+#include "metad/namespace/permission.h"
 #include "metad/namespace/quotas.h"
 
 namespace lumeofs::metad {
@@ -95,6 +96,11 @@ Errc load_regular(const Moment& at, InodeId ino, InodeRow* row) {
     if (!found->is_regular()) return Errc::inval;
     *row = *found;
     return Errc::ok;
+}
+
+bool may_bypass_trash(const OpContext& ctx, const InodeRow& victim) {
+    return may(ctx.caller, victim, kMayWrite) &&
+           (!victim.is_dir() || ctx.t.trash.names_kept_until(victim.ino) == 0);
 }
 
 bool listed(const std::vector<uint64_t>& list, InodeId ino) {

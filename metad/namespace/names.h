@@ -22,6 +22,10 @@ Errc load_dir(const Moment& at, InodeId ino, InodeRow* row);
 // The regular file `ino` in *row; noent, isdir, or inval for other types.
 Errc load_regular(const Moment& at, InodeId ino, InodeRow* row);
 
+// A caller who may write a file could as well truncate it first. A directory must stay in the trash
+// with the names that were in it.
+bool may_bypass_trash(const OpContext& ctx, const InodeRow& victim);
+
 bool listed(const std::vector<uint64_t>& list, InodeId ino);
 // The leader looked at this victim when it proposed (ApplyMutation.recalled); if not: start over.
 bool foreseen(const OpContext& ctx, InodeId victim);

@@ -33,17 +33,20 @@ uint32_t further_loan(Tables& t, const RuleRow& rule, uint32_t kept) {
 
 std::vector<RuleRow> quotas_of_account(Tables& t, InodeId account) {
     if (!Owner::is_account(account)) return t.rules.quotas_over(account);
-    const RuleRow rule = t.rules.has_owner_quotas() ? t.rules.load(account) : RuleRow();
+    const RuleRow rule = t.rules.has_owner_quotas() ? t.rules.in_force(account) : RuleRow();
     return rule.has_quota() ? std::vector{rule} : std::vector<RuleRow>();
 }
 
-wire::QuotaState quota_state(Tables& t, const RuleRow& rule, uint32_t lent) {
+void add_quota_state(Tables& t, const RuleRow& rule, uint32_t lent, Reply* reply) {
     uint64_t room = Quota::kNoLimit;
     for (const RuleRow& one : quotas_of_account(t, rule.ino))
         room =
             std::min(room, one.room(one.bytes, t.tree.quota_usage(one.ino).bytes, t.state.now_ns));
-    return {
-        {rule.ino.value, room, t.state.applied}, lent, rule.bytes.is_set(), rule.inodes.is_set()};
+    reply->quota_states.emplace_back(wire::QuotaRoom(rule.ino.value, room, t.state.applied),
+                                     lent,
+                                     rule.bytes.is_set(),
+                                     rule.inodes.is_set());
+    reply->holes_are_free = t.format().has(Feature::stored_sums);
 }
 
 }  // namespace
@@ -58,10 +61,10 @@ void settle_loans(OpContext& ctx, const wire::QuotaLoansT& request, Reply* reply
         const uint32_t before = unlisted[account], kept = std::min(before, asked.keep());
         unlisted.erase(account);
         if (kept != before) t.loans.save(ctx.session, account, kept);
-        const RuleRow rule = t.rules.load(account);
+        const RuleRow rule = t.rules.in_force(account);
         const uint32_t more = asked.wants_more() ? further_loan(t, rule, kept) : 0;
         if (more != 0) t.loans.save(ctx.session, account, kept + more);
-        reply->quota_states.push_back(quota_state(t, rule, kept + more));
+        add_quota_state(t, rule, kept + more, reply);
     }
     for (const auto& [account, inodes] : unlisted) t.loans.save(ctx.session, account, 0);
 }
@@ -78,8 +81,7 @@ void add_quota_states(Tables& t, const std::set<InodeId>& accounts, Reply* reply
     std::set<InodeId> added;
     for (const InodeId account : accounts) {
         for (const RuleRow& rule : quotas_of_account(t, account)) {
-            if (added.insert(rule.ino).second)
-                reply->quota_states.push_back(quota_state(t, rule, 0));
+            if (added.insert(rule.ino).second) add_quota_state(t, rule, 0, reply);
         }
     }
 }

@@ -12,6 +12,11 @@ namespace {
 
 constexpr uint32_t kQuotasScanned = 500;  // in one call
 
+bool has_default_quotas(Tables& t) {
+    return t.rules.load(default_account(Owner::Kind::user)).has_quota() ||
+           t.rules.load(default_account(Owner::Kind::group)).has_quota();
+}
+
 }  // namespace
 
 bool TreeReads::has_owner_quotas() { return tables().rules.has_owner_quotas(); }
@@ -19,7 +24,8 @@ Accounting TreeReads::accounting() { return tables().tree.accounting(); }
 
 std::vector<InodeId> TreeReads::owner_accounts(InodeId after, uint32_t limit, bool only_limited) {
     Tables& t = tables();
-    std::set<InodeId> found = only_limited ? std::set<InodeId>() : t.tree.owners(after, limit);
+    std::set<InodeId> found;
+    if (!only_limited || has_default_quotas(t)) found = t.tree.owners(after, limit);
     for (const RuleRow& rule : t.rules.page_of_quotas(after, limit)) {
         if (Owner::is_account(rule.ino)) found.insert(rule.ino);
     }
@@ -72,19 +78,22 @@ void TreeReads::note_growth(InodeId ino, uint64_t bytes, Nanos now) {
 
 QuotaStatus TreeReads::quota_status(InodeId account, Nanos now) {
     Tables& t = tables();
-    const RuleRow rule = t.rules.load(account);
+    const RuleRow rule = t.rules.in_force(account);
+    const bool has_default = rule != t.rules.load(account);
     const Sums used = t.tree.quota_usage(account);
     const uint64_t bytes = rule.room(rule.bytes, used.bytes, now);
     const uint64_t inodes = rule.room(rule.inodes, used.inodes(), now);
-    if (bytes == 0 || inodes == 0) return {rule, used, QuotaStatus::Level::full, bytes == 0};
+    if (bytes == 0 || inodes == 0)
+        return {rule, used, QuotaStatus::Level::full, bytes == 0, has_default};
     const auto known = t.quota_watch.refusals.find(account);
-    if (known == t.quota_watch.refusals.end()) return {rule, used};
+    if (known == t.quota_watch.refusals.end())
+        return {.rule = rule, .used = used, .has_default = has_default};
     const QuotaWatch::Refusal refusal = known->second;
     if (now - refusal.time < QuotaStatus::kRefusalShown &&
         (refusal.of_bytes ? bytes : inodes) <= refusal.room)
-        return {rule, used, QuotaStatus::Level::refused, refusal.of_bytes};
+        return {rule, used, QuotaStatus::Level::refused, refusal.of_bytes, has_default};
     t.quota_watch.refusals.erase(known);
-    return {rule, used};
+    return {.rule = rule, .used = used, .has_default = has_default};
 }
 
 std::vector<QuotaStatus> TreeReads::full_quotas(Nanos now) {
@@ -95,6 +104,12 @@ std::vector<QuotaStatus> TreeReads::full_quotas(Nanos now) {
     const std::vector<RuleRow> page = t.rules.page_of_quotas(watch.scanned, kQuotasScanned);
     watch.scanned = page.size() < kQuotasScanned ? kBeforeOwners : page.back().ino;
     for (const RuleRow& rule : page) suspects.insert(rule.ino);
+    if (has_default_quotas(t)) {
+        const std::vector<InodeId> owners =
+            owner_accounts(watch.owners_scanned, kQuotasScanned, false);
+        watch.owners_scanned = owners.size() < kQuotasScanned ? kBeforeOwners : owners.back();
+        suspects.insert(owners.begin(), owners.end());
+    }
 
     std::vector<QuotaStatus> found;
     for (const InodeId account : suspects) {

@@ -17,7 +17,8 @@ struct QuotaStatus {
     RuleRow rule;  // `ino` is a directory, or the account of an owner
     Sums used = {};
     Level level = Level::has_room;
-    bool of_bytes = false;  // which limit is reached, or has refused
+    bool of_bytes = false;     // which limit is reached, or has refused
+    bool has_default = false;  // a limit of this owner is the default one
 };
 
 }  // namespace lumeofs::metad

@@ -19,14 +19,14 @@ bool quota_refuses(OpContext& ctx,
                    const Sums& ignored = {}) {
     if (!rule.has_quota()) return false;
     Sums used = ctx.t.tree.quota_usage(rule.ino);
-    used.bytes -= std::min(used.bytes, ignored.bytes);
+    used.bytes -= std::min(used.bytes, ignored.stored());
     const auto passes = [&](const Quota& quota, uint64_t has, uint64_t wants) {
         const uint64_t room = rule.room(quota, has, ctx.now_ns);
         if (!quota.is_set() || static_cast<int64_t>(wants) <= 0 || wants <= room) return false;
         ctx.t.quota_watch.refused(rule.ino, {ctx.now_ns, &quota == &rule.bytes, room});
         return true;
     };
-    return passes(rule.bytes, used.bytes, more.bytes) ||
+    return passes(rule.bytes, used.bytes, more.stored()) ||
            passes(rule.inodes, used.inodes(), more.inodes()) ||
            loans_obstruct(ctx.t, rule, more.inodes());
 }
@@ -37,7 +37,7 @@ Errc check_all(OpContext& ctx,
                const Sums& more,
                const InodeRow& source) {
     if (rules.empty() || is_acknowledged(ctx)) return Errc::ok;
-    const Sums held = TreeTable::while_held(source);
+    const Sums held = ctx.t.tree.with_holes(source, TreeTable::while_held(source));
     std::vector<InodeId> charged;
     if (held != Sums()) charged = ctx.t.holds.quota_dirs(source.ino);
     for (const InodeId owner : Owner::accounts(source.uid, source.gid)) charged.push_back(owner);
@@ -51,7 +51,7 @@ Errc check_all(OpContext& ctx,
 void add_owner_quotas(Tables& t, const InodeRow& row, std::vector<RuleRow>* rules) {
     if (!t.rules.has_owner_quotas()) return;
     for (const InodeId owner : Owner::accounts(row.uid, row.gid)) {
-        if (const RuleRow rule = t.rules.load(owner); rule.has_quota()) rules->push_back(rule);
+        if (const RuleRow rule = t.rules.in_force(owner); rule.has_quota()) rules->push_back(rule);
     }
 }
 
@@ -93,20 +93,25 @@ Errc check_quota(OpContext& ctx, InodeId dir, const Sums& more, InodeId from) {
     return Errc::ok;
 }
 
-Errc check_growth(OpContext& ctx, const InodeRow& file, uint64_t size, const InodeRow& source) {
-    if (size <= file.charged_size()) return Errc::ok;
+Errc check_growth(OpContext& ctx, const InodeRow& file, Growth growth, const InodeRow& source) {
+    uint64_t before = file.charged_size(), after = std::max(before, growth.size);
+    if (ctx.t.tree.counts_holes_of(file.ino)) {
+        before = file.stored_size();
+        after = std::min(after, growth.stored);
+    }
+    if (after <= before) return Errc::ok;
     // A holder that has just returned can grow its orphan before the charge resumes.
     if (file.nlink == 0 && ctx.t.holds.holders(file.ino).empty()) return Errc::ok;
     return check_all(ctx,
                      quotas_of(ctx.t, file),
-                     {.bytes = size - file.charged_size()},
+                     {.bytes = after - before},
                      file.nlink != 0 ? source : InodeRow());
 }
 
 Errc check_first_name(OpContext& ctx, const InodeRow& row, InodeId dir, const Sums& freed) {
     std::vector<RuleRow> rules = ctx.t.rules.quotas_over(dir);
     add_owner_quotas(ctx.t, row, &rules);
-    return check_all(ctx, rules, TreeTable::own(row) + -freed, row);
+    return check_all(ctx, rules, ctx.t.tree.with_holes(row, TreeTable::own(row)) + -freed, row);
 }
 
 bool loans_obstruct_names(Tables& t, const InodeRow& row, InodeId dir, uint64_t count) {
@@ -119,7 +124,7 @@ bool loans_obstruct_names(Tables& t, const InodeRow& row, InodeId dir, uint64_t 
 Errc check_owners(OpContext& ctx, const InodeRow& row, const Sums& more) {
     if (!ctx.t.rules.has_owner_quotas() || is_acknowledged(ctx)) return Errc::ok;
     for (const InodeId owner : Owner::accounts(row.uid, row.gid)) {
-        if (quota_refuses(ctx, ctx.t.rules.load(owner), more)) return Errc::dquot;
+        if (quota_refuses(ctx, ctx.t.rules.in_force(owner), more)) return Errc::dquot;
     }
     return Errc::ok;
 }
@@ -133,10 +138,11 @@ Errc check_owners_of_new(OpContext& ctx, const InodeRow& parent) {
 Errc check_new_owners(OpContext& ctx, const InodeRow& before, const InodeRow& after) {
     if (!ctx.t.rules.has_owner_quotas() || ctx.caller.uid == 0 || is_acknowledged(ctx))
         return Errc::ok;
+    const Sums moved = ctx.t.tree.with_holes(after, TreeTable::for_owners(after));
     const auto old = Owner::accounts(before.uid, before.gid);
     for (const InodeId owner : Owner::accounts(after.uid, after.gid)) {
         if (std::ranges::count(old, owner) == 0 &&
-            quota_refuses(ctx, ctx.t.rules.load(owner), TreeTable::for_owners(after)))
+            quota_refuses(ctx, ctx.t.rules.in_force(owner), moved))
             return Errc::dquot;
     }
     return Errc::ok;
@@ -145,7 +151,7 @@ Errc check_new_owners(OpContext& ctx, const InodeRow& before, const InodeRow& af
 Errc check_link(OpContext& ctx, const InodeRow& file, InodeId dir) {
     if (!charges_by_quota(ctx.t) || !has_further_quota(ctx.t, dir, file.parent)) return Errc::ok;
     if (has_further_quota(ctx.t, file.parent, dir)) return Errc::xdev;
-    return check_quota(ctx, dir, TreeTable::own(file), file.parent);
+    return check_quota(ctx, dir, ctx.t.tree.with_all_below(file), file.parent);
 }
 
 Errc check_links_below(OpContext& ctx, const InodeRow& tree, InodeId dir) {
@@ -193,12 +199,21 @@ std::vector<RuleRow> quotas_of(Tables& t, const InodeRow& row) {
     return found;
 }
 
+std::vector<RuleRow> quotas_for_caller(Tables& t,
+                                       const wire::CallerT& caller,
+                                       const InodeRow& dir) {
+    std::vector<RuleRow> found = t.rules.quotas_over(dir.ino);
+    add_owner_quotas(t, born_in(dir, Birth{{}, 0, 0, caller.uid, caller.gid}, 0), &found);
+    return found;
+}
+
 // The quotas of the file's directories are one room, under the number of the nearest.
 void add_quota_rooms(Tables& t, InodeId ino, Reply* reply) {
     reply->quota.reset();
     reply->rooms.clear();
     reply->owner_quotas = t.rules.has_owner_quotas();
     if (!t.rules.has_quotas() && !reply->owner_quotas) return;
+    reply->holes_are_free = t.format().has(Feature::stored_sums);
     const std::optional<InodeRow> row = t.inodes.load(ino);
     if (!row) return;
     std::vector<wire::QuotaRoom> rooms;

@@ -9,7 +9,8 @@
 //        that the count has passed. Only root's chown and a forfeited loan pass an inode limit.
 //        No quota refuses what a client has acknowledged: a commit, a logged operation, or a copy
 //        in a recovery directory. From format 3 on, a length includes the space reserved beyond it,
-//        and the bytes of orphans with an active holder count too (orphans.h).
+//        and the bytes of orphans with an active holder count too (orphans.h). From format 4 on,
+//        holes are subtracted, for the inodes that their count has passed.
 //
 // single-thread: the metad loop.
 #pragma once
@@ -22,8 +23,13 @@ namespace lumeofs::metad {
 
 // Errc::dquot if `more` does not fit below `dir`. Quotas that are also over `from` do not count.
 Errc check_quota(OpContext& ctx, InodeId dir, const Sums& more, InodeId from = {});
+// The file is to be at least `size` long, and to store at most `stored` bytes.
+struct Growth {
+    uint64_t size = 0;
+    uint64_t stored = 0;
+};
 // Checks all quotas of the file. `source` is the file whose chunks it takes, if any.
-Errc check_growth(OpContext& ctx, const InodeRow& file, uint64_t size, const InodeRow& source = {});
+Errc check_growth(OpContext& ctx, const InodeRow& file, Growth growth, const InodeRow& source = {});
 // An orphan or a trashed inode is to get a name in `dir`. `freed` leaves the same quotas.
 Errc check_first_name(OpContext& ctx, const InodeRow& row, InodeId dir, const Sums& freed = {});
 // Loans must be recalled before `count` such inodes get a name there.
@@ -43,7 +49,9 @@ bool takes_charge(Tables& t, const InodeRow& file, InodeId dir);
 void keep_charge_in_quota(Tables& t, InodeRow& file);  // after it has lost the charged link
 // Those of its directories, the nearest first, and then those of its user and group.
 std::vector<RuleRow> quotas_of(Tables& t, const InodeRow& row);
-// Sets `quota`, `owner_quotas` and `rooms`.
+// Those that would limit a new file of the caller in `dir`.
+std::vector<RuleRow> quotas_for_caller(Tables& t, const wire::CallerT& caller, const InodeRow& dir);
+// Sets `quota`, `owner_quotas`, `rooms` and `holes_are_free`.
 void add_quota_rooms(Tables& t, InodeId ino, Reply* reply);
 // After each command: the grace of a soft limit begins when it is passed, and ends when it is not.
 // Returns the directories and owners that the command has charged.

@@ -30,7 +30,7 @@ Reply answer(const Moment& at, const wire::QueryT& query) {
         case wire::QueryOp::ReadSorted: return read_sorted(at, caller, *op.AsReadSorted());
         case wire::QueryOp::GetXattr: return get_xattr(at, caller, *op.AsGetXattr());
         case wire::QueryOp::ListXattr: return list_xattr(at, caller, *op.AsListXattr());
-        case wire::QueryOp::StatFs: return stat_fs(t, InodeId{op.AsStatFs()->ino});
+        case wire::QueryOp::StatFs: return stat_fs(t, caller, *op.AsStatFs());
         case wire::QueryOp::GetLayout: {
             const auto* get = op.AsGetLayout();
             return get_layout(t,

@@ -160,7 +160,10 @@ public:
     bool is_below(InodeId ino, InodeId top, std::map<InodeId, bool>* known);
     // By the name that it was charged to.
     bool was_below(InodeId ino, InodeId top, uint64_t snapshot);
-    RuleRow rule(InodeId ino);
+    RuleRow rule(InodeId ino);  // of an owner: with the default limits
+    std::vector<RuleRow> policies(InodeId after, uint32_t limit);  // ascending
+    std::vector<RuleRow> trash_times(InodeId after, uint32_t limit);
+    bool has_counted_holes();                                    // so that Sums::stored() is exact
     std::optional<Nanos> trash_time_of(InodeId dir);             // by a rule there or above
     std::vector<RuleRow> quotas_over(InodeId dir);               // the nearest first
     std::vector<RuleRow> quotas(InodeId after, uint32_t limit);  // ascending
@@ -181,6 +184,13 @@ public:
     void note_growth(InodeId ino, uint64_t bytes, Nanos now);
     std::vector<SnapshotRow> snapshots(uint64_t after, uint32_t limit, InodeId root = {});
     size_t snapshot_count();
+    // `now` is the cluster's time. These two know only the locks that have not ended by then.
+    Nanos locked_until(uint64_t snapshot, Nanos now);  // 0: it is not locked
+    struct SnapshotLocks {
+        uint64_t count = 0;
+        Nanos first_taken = 0, last_end = 0;
+    };
+    SnapshotLocks snapshot_locks(Nanos now);
     uint64_t old_rows();  // of the history; reads all of them
     // The files with one of these chunks among the next `limit` pieces: no index leads to them.
     std::vector<FileVersion> files_with(const std::set<ChunkId>& chunks,
@@ -195,6 +205,7 @@ public:
     std::vector<TrashRow> trash_before(uint64_t entry, uint32_t limit);  // the newest first
     std::vector<TrashRow> trash_after(uint64_t entry, uint32_t limit);   // the oldest first
     std::vector<TrashRow> young_trash(uint64_t before, uint32_t limit);  // likewise
+    std::vector<TrashRow> trash_entries_of(InodeId ino);                 // the newest first
     std::optional<TrashRow> last_trashed(InodeId parent, std::string_view name);
     std::optional<TrashRow> last_trashed_of(uint32_t uid, InodeId parent, std::string_view name);
     // Also of what only the trash has. The place is its name, or the one that it had last.

@@ -47,7 +47,14 @@ bool TreeReads::was_below(InodeId ino, InodeId top, uint64_t snapshot) {
     return ino == top;
 }
 
-RuleRow TreeReads::rule(InodeId ino) { return tables().rules.load(ino); }
+RuleRow TreeReads::rule(InodeId ino) { return tables().rules.in_force(ino); }
+std::vector<RuleRow> TreeReads::policies(InodeId after, uint32_t limit) {
+    return tables().rules.page_of_policies(after, limit);
+}
+std::vector<RuleRow> TreeReads::trash_times(InodeId after, uint32_t limit) {
+    return tables().rules.page_of_trash_times(after, limit);
+}
+bool TreeReads::has_counted_holes() { return tables().tree.has_counted_holes(); }
 std::optional<Nanos> TreeReads::trash_time_of(InodeId dir) { return tables().rules.trash_of(dir); }
 std::vector<RuleRow> TreeReads::quotas_over(InodeId dir) { return tables().rules.quotas_over(dir); }
 std::vector<RuleRow> TreeReads::quotas(InodeId after, uint32_t limit) {
@@ -117,6 +124,9 @@ std::vector<TrashRow> TreeReads::trash_after(uint64_t entry, uint32_t limit) {
 }
 std::vector<TrashRow> TreeReads::young_trash(uint64_t before, uint32_t limit) {
     return tables().trash.oldest_young(before, limit);
+}
+std::vector<TrashRow> TreeReads::trash_entries_of(InodeId ino) {
+    return tables().trash.of_inode(ino, 0, TrashTable::kEnd);
 }
 std::optional<TrashRow> TreeReads::last_trashed(InodeId parent, std::string_view name) {
     return tables().trash.last_named(parent, name);

@@ -17,6 +17,9 @@ Status check_asker(Leader& leader, SessionId id, const wire::MutationOpUnion& op
     // A file must not be emptied for a rewrite that cannot follow.
     if (op.AsSetAttr() && wire::footprint_of(op).may_cut)
         LFS_TRY(leader.check_not_stopped(id, InodeId{op.AsSetAttr()->ino}));
+    if (const auto* job = op.AsStartTreeJob();
+        job && job->bypasses_trash && !leader.format().has(Feature::trash_bypass))
+        return Status(Errc::nosys, "skipping the trash needs cluster format 4");
     return ExportGuard(leader, id).check(op);
 }
 

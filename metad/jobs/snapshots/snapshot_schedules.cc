@@ -82,6 +82,8 @@ Json SnapshotSchedules::json(const SnapshotSchedule& schedule, const std::string
             {"every", schedule.interval()},
             {"every_seconds", every / kSecond},
             {"keep", schedule.keep},
+            {"lock", schedule.lock == 0 ? Json() : Json(span_text(schedule.lock))},
+            {"lock_seconds", schedule.lock == 0 ? Json() : Json(schedule.lock / kSecond)},
             {"snapshots", own.size()},
             {"last_at", own.empty() ? Json() : Json(date_text(own.back().created))},
             {"next_at", date_text(next)},
@@ -125,7 +127,9 @@ void SnapshotSchedules::look_at(const SnapshotSchedule& schedule, bool may_take)
     if (leader_.state.inode(schedule.dir).value_or(wire::AttrT()).nlink == 0) return;
     const std::vector<SnapshotRow> own = own_snapshots(schedule);
     for (size_t i = 0; i + schedule.keep < own.size(); ++i) {
-        if (!rollbacks_.needs(own[i].id)) return expire(schedule, own[i]);
+        if (!rollbacks_.needs(own[i].id) &&
+            leader_.state.locked_until(own[i].id, leader_.cluster_time()) == 0)
+            return expire(schedule, own[i]);
     }
     if (!is_snapshot_due(own, wall, schedule.every)) {
         state.trouble.clear();
@@ -142,6 +146,7 @@ void SnapshotSchedules::look_at(const SnapshotSchedule& schedule, bool may_take)
 void SnapshotSchedules::take(const SnapshotSchedule& schedule) {
     wire::MakeSnapshotT make;
     make.dir = schedule.dir.value;
+    make.lock_ns = schedule.lock;
     make.name = fmt::format("{}{}{}-{}",
                             kScheduleMark,
                             kScheduledPrefix,

@@ -69,7 +69,9 @@ Errc make_plan(OpContext& ctx, const wire::AllocateT& op, const InodeRow& row, P
     const uint64_t end = (uint64_t{op.first} + op.count) * kChunkSize;
     if (op.reserves_tail && ctx.t.format().has(Feature::charged_reservations)) {
         if (op.reserved_end > end) return Errc::inval;
-        if (Errc e = check_growth(ctx, row, op.reserved_end); e != Errc::ok) return e;
+        // Where holes are free, the blocks are charged with their commit, like those of a write.
+        const Growth growth{op.reserved_end, row.stored_size()};
+        if (Errc e = check_growth(ctx, row, growth); e != Errc::ok) return e;
         plan->reserved_end = op.reserved_end;
     }
     plan->grows = end > row.size || row.is_inline;

@@ -26,9 +26,7 @@ public:
         if (Errc e = load(); e != Errc::ok) return reply_error(e);
         if (!conditions_hold() && !planted_bug("ns.conditions_ignored"))
             return reply_error(Errc::again);
-        // A caller who may write the file could as well truncate it first.
-        ctx_.bypasses_trash = op_.bypasses_trash && old_ && may(ctx_.caller, *old_, kMayWrite) &&
-                              (!old_->is_dir() || t_.trash.names_kept_until(old_->ino) == 0);
+        ctx_.bypasses_trash = op_.bypasses_trash && old_ && may_bypass_trash(ctx_, *old_);
         switch (op_.action) {
             case wire::EntryAction::create:
                 return S_ISDIR(op_.mode) ? create_directory() : create_file();
@@ -102,7 +100,10 @@ private:
         if (old_ && !foreseen(ctx_, old_->ino)) return Errc::recall;
         const bool frees =
             old_ && old_->nlink == 1 && old_->uid == file.uid && old_->gid == file.gid;
-        return check_first_name(ctx_, file, dir_.ino, frees ? TreeTable::own(*old_) : Sums());
+        return check_first_name(ctx_,
+                                file,
+                                dir_.ino,
+                                frees ? t_.tree.with_holes(*old_, TreeTable::own(*old_)) : Sums());
     }
 
     void put_entry(const InodeRow& file) {

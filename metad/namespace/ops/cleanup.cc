@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Long clean-ups in steps of bounded size [40]: hidden ranges of maps, xattrs of dead inodes,
 // growers of ended sessions, the trash, the rows of removed snapshots. The first count of the
-// usage of owners and the index of chunk users advance here too.
+// usage of owners, that of holes and the index of chunk users advance here too.
 #include <algorithm>
 
 #include "metad/namespace/file_data.h"
@@ -92,12 +92,24 @@ bool count_owners(OpContext& ctx) {
     return true;
 }
 
+bool has_uncounted_holes(Tables& t) {
+    return !t.tree.has_counted_holes() && t.format().has(Feature::stored_sums);
+}
+
+// Each sparse file may end the grace periods of its owners and directories.
+bool count_holes(OpContext& ctx) {
+    if (!has_uncounted_holes(ctx.t) || room(ctx) < 8 * TreeTable::kSparseFilesPerCount)
+        return false;
+    ctx.t.tree.count_holes();
+    return true;
+}
+
 }  // namespace
 
 bool has_cleanup(Tables& t, const wire::ApplyCleanupT& op, Nanos now) {
     return t.cleanup.first() || t.sessions.next_ending({}) || !t.snapshots.removed().empty() ||
            t.tree.accounting() == Accounting::counting || t.chunk_users.indexed_to() ||
-           t.holdings.built_to() || next_to_purge(t, op, now);
+           t.holdings.built_to() || has_uncounted_holes(t) || next_to_purge(t, op, now);
 }
 
 Reply cleanup(OpContext& ctx, const wire::ApplyCleanupT& op) {
@@ -114,7 +126,7 @@ Reply cleanup(OpContext& ctx, const wire::ApplyCleanupT& op) {
     }
     clean_history(ctx);
     clean_trash(ctx, op);
-    const bool counted = count_owners(ctx);
+    const bool counted = count_owners(ctx) || count_holes(ctx);
     const std::optional<Piece> indexed = ctx.t.chunk_users.indexed_to();
     if (indexed) ctx.t.chunk_users.index_after(*indexed);
     const std::optional<ChunkId> built = ctx.t.holdings.built_to();

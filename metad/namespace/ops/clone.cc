@@ -30,6 +30,31 @@ uint64_t shared_length(const wire::CloneT& op, const InodeRow& from, const Inode
     return std::min(op.length, rest) / kChunkSize * kChunkSize;
 }
 
+// The shared pieces replace those of the target. Of a sparse source, one command's pieces count.
+Growth growth_by_clone(Tables& t,
+                       const wire::CloneT& op,
+                       const InodeRow& from,
+                       const InodeRow& to) {
+    const uint64_t length = shared_length(op, from, to), size = op.to_offset + length;
+    if (!t.tree.counts_holes_of(to.ino) || (!t.rules.has_quotas() && !t.rules.has_owner_quotas()))
+        return {size, size};
+    const auto first = static_cast<uint32_t>(op.from_offset / kChunkSize);
+    const auto to_first = static_cast<uint32_t>(op.to_offset / kChunkSize);
+    auto count = static_cast<uint32_t>((length + kChunkSize - 1) / kChunkSize);
+    uint64_t blocks = (length + kBlockSize - 1) / kBlockSize;
+    if (from.stored_size() < from.charged_size()) {
+        uint32_t next = 0;
+        blocks = 0;
+        for (const MapRow& map :
+             Moment(t, op.snapshot)
+                 .pieces(from, first, first + count - 1, kMaxChunksPerClone, &next))
+            blocks += map.blocks;
+        if (next != 0) count = next - first;
+    }
+    const uint64_t replaced = t.map.live_blocks(to.ino, to_first, to_first + count - 1);
+    return {size, (to.blocks - replaced + blocks) * kBlockSize};
+}
+
 Errc check(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, const InodeRow& to) {
     if (op.to_offset >= kFileSizeLimit) return Errc::fbig;
     const uint64_t length = shared_length(op, from, to);
@@ -38,7 +63,8 @@ Errc check(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, const I
     // A chunk has one policy.
     if (policy_of(ctx.t, from.ino).text() != policy_of(ctx.t, to.ino).text())
         return Errc::opnotsupp;
-    if (Errc e = check_growth(ctx, to, op.to_offset + length, from); e != Errc::ok) return e;
+    if (Errc e = check_growth(ctx, to, growth_by_clone(ctx.t, op, from, to), from); e != Errc::ok)
+        return e;
     // Inline bytes that stay would have to move out.
     if (to.is_inline && op.to_offset != 0 && !ctx.t.inline_data.load(to.ino).empty())
         return Errc::opnotsupp;
@@ -116,7 +142,8 @@ Reply clone_over(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, I
     // A resumed command carries the truncate generation of its last reply in `to_offset`.
     if (resumes && (!to.has(InodeFlags::kDataPending) || op.to_offset != to.truncate_generation))
         return reply_error(Errc::stale);
-    if (Errc e = check_growth(ctx, to, from.size, from); e != Errc::ok) return reply_error(e);
+    if (Errc e = check_growth(ctx, to, {from.size, from.stored_size()}, from); e != Errc::ok)
+        return reply_error(e);
     if (Errc e = ctx.t.growers.load(to.ino) ? can_cut_tail(ctx.t, to) : Errc::ok; e != Errc::ok)
         return reply_error(e);
     const std::optional<uint64_t> next = replace_contents(ctx, op, from, to);

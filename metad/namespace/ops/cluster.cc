@@ -6,10 +6,12 @@
 #include "metad/namespace/ops/op.h"
 #include "metad/namespace/records/export_table.h"
 #include "metad/namespace/replies.h"
+#include "metad/namespace/snapshot_locks.h"
 
 namespace lumeofs::metad {
 
 static void add_tables_of_format(Tables& t) {
+    if (t.format().has(Feature::stored_sums) && !t.tree.has_counted_holes()) t.tree.count_holes();
     if (t.late.exist() || !t.format().has(Feature::chunk_users)) return;
     t.late.create();
     t.chunks.build_holdings({});
@@ -131,6 +133,7 @@ Reply direct(OpContext& ctx, const wire::ApplyDirectiveT& op) {
     const size_t word_max =
         op.kind == Kind::exports ? record::ExportTable::kBytesMax : DirectiveRow::kWordBytesMax;
     if (op.word.size() > word_max) return reply_error(Errc::toobig);
+    if (op.kind == Kind::snapshot_lock) return extend_lock(ctx, op);
     if (op.kind == Kind::exports) {
         if (op.withdraw) return reply_error(Errc::inval);
         if (op.amount != ctx.t.directives.amount(op.kind) + 1) return reply_error(Errc::conflict);

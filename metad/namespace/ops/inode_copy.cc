@@ -41,7 +41,8 @@ Result<bool> InodeCopy::copy_contents() {
     // Only a client's change counts a data version, or leaves a grower.
     if (to_.data_version != 0 || to_.size > from_.size || t_.growers.load(to_.ino))
         return Status(Errc::conflict, "a client has changed the unfinished clone");
-    if (Errc e = check_growth(ctx_, to_, from_.size); e != Errc::ok) return Status(e);
+    if (Errc e = check_growth(ctx_, to_, {from_.size, from_.stored_size()}); e != Errc::ok)
+        return Status(e);
     if (from_.is_inline) {
         const Bytes data = then_.inline_data(from_.ino);
         set_inline(t_, to_, 0, data);

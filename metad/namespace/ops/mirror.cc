@@ -17,6 +17,7 @@
 #include "metad/namespace/mirror_rows.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/replies.h"
+#include "metad/namespace/snapshot_locks.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -266,6 +267,9 @@ Status MirrorSteps::stage() {
     LFS_ASSIGN(const InodeRow scratch, load_scratch());
     if (order_.number != mirror.pages) return changed();
     const wire::MirrorPageT& page = *order_.page;
+    for (const auto& one : page.inodes) {
+        if (one->attr->nlink == 0) LFS_TRY(check_none_locked(t_, InodeId{one->attr->ino}));
+    }
     for (uint32_t i = 0; scratch.ino && i < page.pieces.size(); ++i) {
         std::optional<MapRow> map = live_map(t_, scratch, i);
         if (!map || page.pieces[i]->length == 0) continue;

@@ -104,7 +104,7 @@ Reply find_path(const Moment& at, const wire::CallerT& caller, const wire::FindP
 Reply read_sorted(const Moment& at, const wire::CallerT& caller, const wire::ReadSortedT& op);
 Reply get_xattr(const Moment& at, const wire::CallerT& caller, const wire::GetXattrT& op);
 Reply list_xattr(const Moment& at, const wire::CallerT& caller, const wire::ListXattrT& op);
-Reply stat_fs(Tables& t, InodeId ino);
+Reply stat_fs(Tables& t, const wire::CallerT& caller, const wire::StatFsT& op);
 Reply get_path(Tables& t, const wire::GetPathT& op);
 Reply get_nodes(Tables& t, const wire::GetNodesT& op);
 Reply get_layout(Tables& t,

@@ -107,26 +107,30 @@ std::string sums_text(const Sums& sums) {
 }
 
 // An attribute `lumeofs.quota.user.ID.FIELD` or `lumeofs.quota.group.ID.FIELD`.
+// From format 4 on, ID may be `default`.
 struct OwnerField {
-    Owner owner;
+    InodeId account;
     std::string_view field;
 };
 
-std::optional<OwnerField> parse_owner_field(std::string_view name) {
+std::optional<OwnerField> parse_owner_field(Tables& t, std::string_view name) {
     for (const Owner::Kind kind : {Owner::Kind::user, Owner::Kind::group}) {
         const std::string prefix = fmt::format("{}{}.", kQuotaPrefix, Owner{kind}.kind_text());
         const size_t dot = name.find('.', prefix.size());
         if (!name.starts_with(prefix) || dot == std::string_view::npos) continue;
-        const auto id = parse_number(name.substr(prefix.size(), dot - prefix.size()));
-        if (id && *id <= UINT32_MAX)
-            return OwnerField{{kind, static_cast<uint32_t>(*id)}, name.substr(dot + 1)};
+        const std::string_view who = name.substr(prefix.size(), dot - prefix.size());
+        const std::string_view field = name.substr(dot + 1);
+        if (who == "default" && t.format().has(Feature::default_quotas))
+            return OwnerField{default_account(kind), field};
+        if (const auto id = parse_number(who); id && *id <= UINT32_MAX)
+            return OwnerField{Owner{kind, static_cast<uint32_t>(*id)}.account(), field};
     }
     return std::nullopt;
 }
 
 // Before format 2 these names are unknown, as they are to the previous release.
 bool is_about_owners(Tables& t, const InodeRow& row, std::string_view name) {
-    return row.ino == kRootInode && (name == kAccountingName || parse_owner_field(name)) &&
+    return row.ino == kRootInode && (name == kAccountingName || parse_owner_field(t, name)) &&
            t.format().has(Feature::owner_quotas);
 }
 
@@ -141,14 +145,18 @@ Status change_owner_quota(RuleRow& rule,
 
 // The first step of the count is taken at once, and completes it for a small volume.
 Status set_owner_rule(Tables& t, std::string_view name, std::optional<std::string_view> text) {
-    const std::optional<OwnerField> named = parse_owner_field(name);
+    const std::optional<OwnerField> named = parse_owner_field(t, name);
     if (!named && text != "on") return Status(Errc::inval, "accounting can only be set to 'on'");
-    const RuleRow before = named ? t.rules.load(named->owner.account()) : RuleRow();
+    const RuleRow before = named ? t.rules.load(named->account) : RuleRow();
     RuleRow rule = before;
     if (named) LFS_TRY(change_owner_quota(rule, named->field, text));
     if (!text && rule == before) return Status(Errc::nodata);
+    const bool is_default = is_default_account(rule.ino);
+    // A grace period would need a row for each owner.
+    if (is_default && (rule.bytes.soft != 0 || rule.inodes.soft != 0 || rule.grace))
+        return Status(Errc::inval, "a default quota has only hard limits, and no grace period");
     // Mirrors, restores and repairs write as root.
-    if (named && named->owner.id == 0)
+    if (named && !is_default && Owner::of(rule.ino).id == 0)
         return Status(Errc::inval, "user 0 and group 0 (root) cannot have a quota");
 
     if (t.tree.accounting() == Accounting::off) t.tree.count_owners();
@@ -158,9 +166,9 @@ Status set_owner_rule(Tables& t, std::string_view name, std::optional<std::strin
 }
 
 Result<std::string> owner_rule_text(Tables& t, std::string_view name) {
-    const std::optional<OwnerField> named = parse_owner_field(name);
+    const std::optional<OwnerField> named = parse_owner_field(t, name);
     if (!named) return std::string(accounting_text(t.tree.accounting()));
-    const RuleRow rule = t.rules.load(named->owner.account());
+    const RuleRow rule = t.rules.load(named->account);
     if (named->field == "bytes") return quota_text(rule.bytes);
     if (named->field == "inodes") return quota_text(rule.inodes);
     if (named->field == "grace" && rule.grace) return span_text(*rule.grace);

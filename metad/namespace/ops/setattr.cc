@@ -85,13 +85,21 @@ bool cuts(const InodeRow& row, uint64_t size) {
     return size < row.size || (size == row.size && row.has(InodeFlags::kReservesTail));
 }
 
+// A client of release 0.3.0 would not check its writes into the hole, so that needs room now.
+Growth growth_by(const wire::SetAttrT& op, const InodeRow& row) {
+    if (!op.sparse)
+        return {op.size, row.stored_size() + op.size - std::min(op.size, row.charged_size())};
+    if (!row.is_inline) return {op.size, row.blocks * kBlockSize};
+    return {op.size, row.size == 0 && op.size > kInlineMax ? 0 : kInlineMax};
+}
+
 Errc check_size(OpContext& ctx, const wire::SetAttrT& op, const InodeRow& row) {
     if (!has(op, Bits::size)) return Errc::ok;
     if (row.is_dir()) return Errc::isdir;
     if (!row.is_regular()) return Errc::inval;
     if (op.size > kFileSizeLimit) return Errc::fbig;
     if (!may(ctx.caller, row, kMayWrite)) return Errc::acces;
-    if (Errc e = check_growth(ctx, row, op.size); e != Errc::ok) return e;
+    if (Errc e = check_growth(ctx, row, growth_by(op, row)); e != Errc::ok) return e;
     // Two cuts may be due: the tail of another session's growth, and this one.
     if (foreign_grower(ctx.t, row.ino, ctx.session)) {
         if (Errc e = can_cut_tail(ctx.t, row); e != Errc::ok) return e;

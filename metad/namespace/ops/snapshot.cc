@@ -6,6 +6,7 @@
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/replies.h"
 #include "metad/namespace/scheduled_names.h"
+#include "metad/namespace/snapshot_locks.h"
 
 namespace lumeofs::metad {
 
@@ -55,8 +56,13 @@ Reply make_snapshot(OpContext& ctx, const wire::MakeSnapshotT& op) {
     if (Errc e = check_free(ctx, dir, name); e != Errc::ok) return reply_error(e);
     if (ctx.t.snapshots.of(dir.ino).size() >= kSnapshotsPerDirectory)
         return reply_error(Status(Errc::mlink, "a directory has 4096 snapshots at most"));
+    const bool locks = op.lock_ns > 0 && ctx.t.format().has(Feature::snapshot_locks);
+    if (locks && ctx.session) return reply_error(Errc::perm);
+    if (const Status no = locks ? check_lockable(ctx.t, dir.ino) : Status(); !no.is_ok())
+        return reply_error(no);
 
     add_snapshot(ctx, dir, name);
+    if (locks) save_lock(ctx, ctx.index, ctx.now_ns + std::min(op.lock_ns, INT64_MAX - ctx.now_ns));
     Reply reply = reply_attr(dir);
     reply.changes = ctx.index;
     return reply;
@@ -68,6 +74,7 @@ Reply remove_snapshot(OpContext& ctx, const wire::RemoveSnapshotT& op) {
     const std::optional<SnapshotRow> snapshot = ctx.t.snapshots.named(dir.ino, op.name);
     if (!snapshot) return reply_error(Errc::noent);
     if (is_mirror_cut(ctx.t, snapshot->id)) return of_mirror();
+    if (const Status no = check_unlocked(ctx.t, *snapshot); !no.is_ok()) return reply_error(no);
 
     drop_snapshot(ctx, dir, *snapshot);
     return reply_attr(dir);
@@ -79,6 +86,7 @@ Reply rename_snapshot(OpContext& ctx, const wire::RenameSnapshotT& op) {
     const std::optional<SnapshotRow> snapshot = ctx.t.snapshots.named(dir.ino, op.name);
     if (!snapshot) return reply_error(Errc::noent);
     if (is_mirror_cut(ctx.t, snapshot->id)) return of_mirror();
+    if (const Status no = check_unlocked(ctx.t, *snapshot); !no.is_ok()) return reply_error(no);
     if (is_reserved(ctx, op.new_name)) return refuse_reserved();
     if (Errc e = check_free(ctx, dir, op.new_name); e != Errc::ok) return reply_error(e);
 
@@ -94,7 +102,7 @@ void add_snapshot(OpContext& ctx, InodeRow& dir, const std::string& name) {
 }
 
 void drop_snapshot(OpContext& ctx, InodeRow& dir, const SnapshotRow& snapshot) {
-    ctx.t.snapshots.remove(snapshot);
+    remove_snapshot_row(ctx.t, snapshot);
     flag_snapshots(ctx, dir, !ctx.t.snapshots.of(dir.ino).empty());
 }
 

@@ -6,16 +6,26 @@
 
 namespace lumeofs::metad {
 
-// Of the quotas above, those with the least room. total_bytes is 0 without one.
-Reply stat_fs(Tables& t, InodeId ino) {
+// Of the quotas above and the caller's, those with the least room. total_bytes is 0 without one.
+// With a growth, `changes` is the most by which a byte quota of the file is exceeded.
+Reply stat_fs(Tables& t, const wire::CallerT& caller, const wire::StatFsT& op) {
+    const InodeId ino{op.ino};
     Reply reply;
     reply.statfs = std::make_unique<wire::StatFsInfoT>();
     reply.statfs->files = t.state.totals.inodes;
     reply.statfs->chunks = t.state.totals.chunks;
     add_quota_rooms(t, ino, &reply);
-    const InodeRow row = t.inodes.load(ino).value_or(InodeRow());
+    InodeRow dir = t.inodes.load(ino).value_or(InodeRow());
+    for (const RuleRow& rule : op.growth != 0 ? quotas_of(t, dir) : std::vector<RuleRow>()) {
+        const uint64_t used = t.tree.quota_usage(rule.ino).bytes;
+        reply.changes =
+            std::max(reply.changes, used - std::min(used, rule.limit(rule.bytes, t.state.now_ns)));
+    }
+    if (!dir.is_dir()) dir = t.inodes.load(dir.parent).value_or(InodeRow());
     wire::StatFsInfoT& info = *reply.statfs;
-    for (const RuleRow& rule : t.rules.quotas_over(row.is_dir() ? ino : row.parent)) {
+    // A growth is that of a file, whose owner need not be the caller.
+    for (const RuleRow& rule :
+         op.growth != 0 ? t.rules.quotas_over(dir.ino) : quotas_for_caller(t, caller, dir)) {
         const Sums used = t.tree.quota_usage(rule.ino);
         const auto shown = [&](const Quota& quota) {
             const uint64_t limit = rule.limit(quota, t.state.now_ns);

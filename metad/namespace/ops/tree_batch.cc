@@ -117,14 +117,21 @@ Reply TreeSteps::remove(const wire::TreeStepT& step) {
     op.name = step.name;
     const InodeRow victim = t_.inodes.load(InodeId{step.ino}).value_or(InodeRow());
     op.directory = victim.is_dir();
+    ctx_.bypasses_trash = job_.request->bypasses_trash && may_bypass_trash(ctx_, victim);
     Reply reply = run(std::move(op));
     if (reply.errc != 0) return with_cause(std::move(reply), victim);
-    if (!clones_) {
-        ++job_.done;
-        job_.is_complete = step.ino == tree_.top.value;
-    } else if (const auto entry = t_.trash.last_named(InodeId{step.dir}, step.name);
-               entry && entry->ino.value == step.ino) {
-        purge_entry(ctx_, *entry);  // an unfinished clone must not push users' files out
+    const std::optional<TrashRow> entry = t_.trash.last_named(InodeId{step.dir}, step.name);
+    const bool is_kept = entry && entry->ino == victim.ino;
+    if (clones_) {
+        // An unfinished clone must not push users' files out.
+        if (is_kept) purge_entry(ctx_, *entry);
+        return reply;
+    }
+    ++job_.done;
+    job_.is_complete = step.ino == tree_.top.value;
+    if (is_kept && t_.format().has(Feature::trash_bypass)) {
+        ++job_.trashed;
+        if (victim.is_regular() && victim.nlink == 1) job_.trashed_bytes += victim.stored_size();
     }
     return reply;
 }

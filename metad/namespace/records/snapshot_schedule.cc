@@ -19,7 +19,8 @@ std::optional<SnapshotSchedule> parse_schedule(const DirectiveRow& row) {
     const Result<Nanos> every = parse_duration(row.word);
     const uint64_t keep = row.amount % (1U << kKeepBits);
     if (!every || *every <= 0 || keep == 0) return std::nullopt;
-    return SnapshotSchedule{InodeId{row.node.value}, *every, keep, row.amount >> kKeepBits};
+    return SnapshotSchedule{
+        InodeId{row.node.value}, *every, keep, row.amount >> kKeepBits, row.until};
 }
 
 }  // namespace
@@ -53,6 +54,7 @@ RecordChange SnapshotSchedule::save() const {
     return RecordChange({.kind = Kind::snapshot_schedule,
                          .node = NodeId{dir.value},
                          .word = interval(),
+                         .until = lock,
                          .amount = after << kKeepBits | keep});
 }
 

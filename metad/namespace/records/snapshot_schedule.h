@@ -2,7 +2,8 @@
 // SnapshotSchedule: the order to snapshot a directory at one interval.
 //
 // The kind is `snapshot_schedule`. The node is the directory's inode, and the word is the interval.
-// The amount has `keep` in its low 12 bits, and `after` above them.
+// The amount has `keep` in its low 12 bits, and `after` above them. From format 4 on, `until` has
+// `lock`.
 // Pure.
 #pragma once
 
@@ -21,6 +22,7 @@ struct SnapshotSchedule {
     Nanos every = 0;
     uint64_t keep = 0;
     uint64_t after = 0;  // the log index of its creation: no earlier snapshot is its own
+    Nanos lock = 0;      // each snapshot is locked for so long
 
     bool operator==(const SnapshotSchedule&) const = default;
     std::string interval() const;  // "90m"

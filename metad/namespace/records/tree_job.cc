@@ -51,6 +51,8 @@ Json tree_job_json(const wire::TreeJobT& job) {
                  {"skipped", job.skipped},
                  {"skipped_paths", skipped},
                  {"why", Json::unless_empty(job.text)}};
+    if (job.request->kind == wire::TreeJobKind::remove)
+        return json.merge({{"trashed", job.trashed}, {"trashed_bytes", job.trashed_bytes}});
     if (job.request->kind != wire::TreeJobKind::clone) return json;
     return json.merge({{"bytes", job.bytes},
                        {"shared_bytes", job.shared_bytes},

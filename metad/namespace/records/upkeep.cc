@@ -75,6 +75,7 @@ RecordChange TrashTime::save() const {
 
 std::optional<RecordChange> erase_one_ended_before(const Records& records, Nanos wall) {
     for (const DirectiveRow& row : all_rows(records)) {
+        if (row.kind == Kind::snapshot_schedule) continue;  // its `until` is a duration
         if (row.until != 0 && row.until < wall) return RecordChange(row).as_erasure();
     }
     return std::nullopt;

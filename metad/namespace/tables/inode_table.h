@@ -4,6 +4,7 @@
 // single-thread: the metad loop.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 #include <vector>
 
@@ -59,6 +60,10 @@ struct InodeRow {
 
     bool has(uint32_t any_flag) const { return (flags & any_flag) != 0; }
     uint64_t charged_size() const { return size > reserved_end ? size : reserved_end; }
+    // Of a regular file: the part of charged_size() that is no hole, in whole blocks.
+    uint64_t stored_size() const {
+        return std::min(charged_size(), is_inline ? kInlineMax : blocks * kBlockSize);
+    }
     void end_reservation() {
         flags &= ~InodeFlags::kReservesTail;
         reserved_end = 0;

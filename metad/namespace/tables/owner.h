@@ -17,6 +17,16 @@ namespace lumeofs::metad {
 using lumeofs::kBeforeOwners;
 using lumeofs::Owner;
 
+// From format 4 on, the rule of this account has the limits of all users, or all groups, that lack
+// their own. It follows the accounts of all groups, and has no usage.
+inline constexpr uint64_t kDefaultOwnerBit = uint64_t{1} << 34;
+inline InodeId default_account(Owner::Kind kind) {
+    return InodeId{Owner{kind}.account().value | kDefaultOwnerBit};
+}
+inline bool is_default_account(InodeId key) {
+    return Owner::is_account(key) && (key.value & kDefaultOwnerBit) != 0;
+}
+
 inline constexpr std::string_view kAccountingName = "lumeofs.quota.accounting";
 
 enum class Accounting : uint8_t { off, counting, on };

@@ -28,8 +28,9 @@ struct QuotaWatch {
 
     std::map<InodeId, Refusal> refusals;  // the latest of each account
     std::set<InodeId> full;
-    bool saw_forfeit = false;         // of a loan
-    InodeId scanned = kBeforeOwners;  // the next page of quotas follows this one
+    bool saw_forfeit = false;                // of a loan
+    InodeId scanned = kBeforeOwners;         // the next page of quotas follows this one
+    InodeId owners_scanned = kBeforeOwners;  // likewise, of the owners under a default quota
 };
 
 }  // namespace lumeofs::metad

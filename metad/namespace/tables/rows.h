@@ -219,12 +219,14 @@ struct Sums {
     uint64_t files = 0;  // all that is no directory
     uint64_t dirs = 0;
     uint64_t bytes = 0;  // lengths of regular files, with the space reserved beyond them
+    uint64_t holes = 0;  // the part of `bytes` that takes no space; 0 before Feature::stored_sums
 
     uint64_t inodes() const { return files + dirs; }
+    uint64_t stored() const { return bytes - holes; }  // before replication
     Sums operator+(const Sums& more) const {
-        return {files + more.files, dirs + more.dirs, bytes + more.bytes};
+        return {files + more.files, dirs + more.dirs, bytes + more.bytes, holes + more.holes};
     }
-    Sums operator-() const { return {-files, -dirs, -bytes}; }
+    Sums operator-() const { return {-files, -dirs, -bytes, -holes}; }
     bool operator==(const Sums&) const = default;
 };
 

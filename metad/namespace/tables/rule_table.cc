@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/thin_out.h"
+#include "metad/namespace/tables/owner.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -38,6 +39,12 @@ RuleTable::RuleTable(Db& db, InodeTable& inodes, LateTables& late)
                "INSERT OR REPLACE INTO rule VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13)"),
       delete_(db, "DELETE FROM rule WHERE ino=?1"),
       quotas_(db, "SELECT * FROM " LFS_QUOTAS " AND ino>?1 ORDER BY ino LIMIT ?2"),
+      policies_(db,
+                "SELECT * FROM rule INDEXED BY rule_policy WHERE replicas>=0 AND ino>?1 ORDER BY "
+                "ino LIMIT ?2"),
+      trash_times_(db,
+                   "SELECT * FROM rule INDEXED BY rule_trash WHERE trash>=0 AND ino>?1 ORDER BY "
+                   "ino LIMIT ?2"),
       fewest_(db,
               "SELECT min(CASE WHEN k>0 AND (replicas=0 OR replicas>m) THEN m+1 ELSE replicas END)"
               " FROM rule INDEXED BY rule_policy WHERE replicas>=0"),
@@ -75,6 +82,15 @@ RuleRow RuleTable::load(InodeId ino) {
         return cursor.next() ? std::optional(with_classes(read_rule(cursor))) : std::nullopt;
     };
     return recent_.load({ino.value}, read).value_or(RuleRow{ino});
+}
+
+RuleRow RuleTable::in_force(InodeId account) {
+    RuleRow rule = load(account);
+    if (!any_.owner_quota || !Owner::is_account(account) || Owner::of(account).id == 0) return rule;
+    const RuleRow usual = load(default_account(Owner::of(account).kind));
+    if (!rule.bytes.is_set()) rule.bytes = usual.bytes;
+    if (!rule.inodes.is_set()) rule.inodes = usual.inodes;
+    return rule;
 }
 
 size_t RuleTable::fewest_copies() {
@@ -120,11 +136,22 @@ void RuleTable::save(const RuleRow& row) {
     look_for_any();
 }
 
-std::vector<RuleRow> RuleTable::page_of_quotas(InodeId after, uint32_t limit) {
+std::vector<RuleRow> RuleTable::read_rules(Statement::Cursor cursor) {
     std::vector<RuleRow> found;
-    for (Statement::Cursor cursor = quotas_.start(after, limit); cursor.next();)
-        found.push_back(with_classes(read_rule(cursor)));
+    while (cursor.next()) found.push_back(with_classes(read_rule(cursor)));
     return found;
+}
+
+std::vector<RuleRow> RuleTable::page_of_quotas(InodeId after, uint32_t limit) {
+    return read_rules(quotas_.start(after, limit));
+}
+
+std::vector<RuleRow> RuleTable::page_of_policies(InodeId after, uint32_t limit) {
+    return read_rules(policies_.start(after, limit));
+}
+
+std::vector<RuleRow> RuleTable::page_of_trash_times(InodeId after, uint32_t limit) {
+    return read_rules(trash_times_.start(after, limit));
 }
 
 // Up to a directory that is known, and down again.

@@ -29,6 +29,11 @@ public:
 
     RuleRow load(InodeId ino);      // one that says nothing, if there is none
     void save(const RuleRow& row);  // one that says nothing is removed
+    // As load(), but an owner has the default for each limit that it lacks. Not to be saved.
+    RuleRow in_force(InodeId account);
+    // Of the inodes with a policy or a trash time of their own, ascending.
+    std::vector<RuleRow> page_of_policies(InodeId after, uint32_t limit);
+    std::vector<RuleRow> page_of_trash_times(InodeId after, uint32_t limit);
     // Those of owners (owner.h) precede those of directories, which follow 0.
     std::vector<RuleRow> page_of_quotas(InodeId after, uint32_t limit);
 
@@ -55,6 +60,7 @@ private:
     };
     Nearest nearest(InodeId ino);
     RuleRow with_classes(RuleRow row);
+    std::vector<RuleRow> read_rules(Statement::Cursor cursor);
 
     InodeTable& inodes_;
     LateTables& late_;
@@ -62,6 +68,8 @@ private:
     Statement replace_;
     Statement delete_;
     Statement quotas_;
+    Statement policies_;
+    Statement trash_times_;
     Statement fewest_;
     Statement exist_;
     Any any_;

@@ -18,8 +18,9 @@ TreeTable::TreeTable(Db& db, InodeTable& inodes, HoldTable& holds)
       replace_(db, "INSERT OR REPLACE INTO tree VALUES(?1,?2,?3,?4)"),
       delete_(db, "DELETE FROM tree WHERE ino=?1"),
       uncounted_(db, "SELECT * FROM inode WHERE ino>=?1 ORDER BY ino"),
-      owners_(db, "SELECT ino FROM tree WHERE ino>?1 AND ino<0 ORDER BY ino LIMIT ?2") {
-    counted_below_ = stored(kBeforeOwners).files;
+      owners_(db, "SELECT ino FROM tree WHERE ino>?1 AND ino<?3 ORDER BY ino LIMIT ?2") {
+    counted_below_ = load_row(kBeforeOwners).files;
+    holes_counted_below_ = load_row(holes_row(kBeforeOwners)).files;
 }
 
 Sums TreeTable::own(const InodeRow& row) {
@@ -36,6 +37,15 @@ Sums TreeTable::for_owners(const InodeRow& row) {
     return row.nlink != 0 ? own(row) : while_held(row);
 }
 
+uint64_t TreeTable::holes_in(const InodeRow& row, const Sums& sums) {
+    return sums.bytes - std::min(sums.bytes, row.stored_size());
+}
+
+Sums TreeTable::with_holes(const InodeRow& row, Sums sums) const {
+    if (counts_holes_of(row.ino)) sums.holes = holes_in(row, sums);
+    return sums;
+}
+
 // [72 charged without a name]
 std::optional<InodeId> TreeTable::account_of(const InodeRow& row) {
     if (row.has(InodeFlags::kTrashed)) return kTrashAccount;
@@ -43,10 +53,25 @@ std::optional<InodeId> TreeTable::account_of(const InodeRow& row) {
     return row.parent;
 }
 
-Sums TreeTable::stored(InodeId dir) {
-    if (const auto known = unwritten_.find(dir); known != unwritten_.end()) return known->second;
-    Statement::Cursor row = select_.start(dir);
+Sums TreeTable::load_row(InodeId key) {
+    if (const auto known = unwritten_.find(key); known != unwritten_.end()) return known->second;
+    Statement::Cursor row = select_.start(key);
     return row.next() ? Sums{row.u64(0), row.u64(1), row.u64(2)} : Sums();
+}
+
+Sums TreeTable::stored(InodeId dir) {
+    Sums sums = load_row(dir);
+    if (holes_counted_below_ != 0) sums.holes = load_row(holes_row(dir)).bytes;
+    return sums;
+}
+
+void TreeTable::change_rows(InodeId dir, const Sums& more) {
+    for (const auto& [key, part] : {std::pair(dir, Sums{more.files, more.dirs, more.bytes}),
+                                    std::pair(holes_row(dir), Sums{.bytes = more.holes})}) {
+        if (part == Sums()) continue;
+        const Sums now = load_row(key) + part;
+        unwritten_[key] = now;
+    }
 }
 
 Sums TreeTable::below(InodeId dir) {
@@ -55,37 +80,43 @@ Sums TreeTable::below(InodeId dir) {
 }
 
 Sums TreeTable::quota_usage(InodeId account) {
-    const Sums sums = below(account);
-    return Owner::is_account(account) ? sums : sums + stored(unlinked_account(account));
+    Sums sums = below(account);
+    if (!Owner::is_account(account)) sums = sums + stored(unlinked_account(account));
+    return {sums.files, sums.dirs, sums.stored()};
 }
 
 Sums TreeTable::with_all_below(const InodeRow& row) {
-    return row.is_dir() ? own(row) + below(row.ino) : own(row);
+    return row.is_dir() ? own(row) + below(row.ino) : with_holes(row, own(row));
 }
 
 // A directory that moves takes its stored sums along. Changes noted below it go up the new way.
 void TreeTable::charge(const InodeRow* before, const InodeRow* after) {
-    if ((before ? before : after)->ino.value < counted_below_) charge_owners(before, after);
-    charge_held(before, after);
+    const InodeId ino = (before ? before : after)->ino;
+    if (ino.value < counted_below_) charge_owners(before, after);
+    charge_held(ino,
+                (after ? with_holes(*after, while_held(*after)) : Sums()) +
+                    -(before ? with_holes(*before, while_held(*before)) : Sums()));
     const std::optional<InodeId> from = before ? account_of(*before) : std::nullopt;
     const std::optional<InodeId> to = after ? account_of(*after) : std::nullopt;
-    if (from == to && (!from || own(*before) == own(*after))) return;
+    const Sums was = before ? with_holes(*before, own(*before)) : Sums();
+    const Sums now = after ? with_holes(*after, own(*after)) : Sums();
+    if (from == to && (!from || was == now)) return;
     const bool takes_along = before && before->is_dir() && !planted_bug("ns.sums_stay_behind");
-    const Sums inside = takes_along ? stored(before->ino) : Sums();
-    if (from) add(*from, -(own(*before) + inside));
+    const Sums inside = takes_along ? stored(ino) : Sums();
+    if (from) add(*from, -(was + inside));
     // One that has no name is empty: what is noted at it is the opposite of what has passed it.
     if (takes_along && (!after || after->nlink == 0)) {
-        to_carry_.erase(before->ino);
-        if (inside != Sums()) unwritten_[before->ino] = Sums();
-        if (to) add(*to, own(*after));
+        to_carry_.erase(ino);
+        change_rows(ino, -inside);
+        if (to) add(*to, now);
     } else if (to) {
-        add(*to, own(*after) + inside);
+        add(*to, now + inside);
     }
 }
 
 void TreeTable::charge_owners(const InodeRow* before, const InodeRow* after) {
-    const Sums was = before ? for_owners(*before) : Sums();
-    const Sums now = after ? for_owners(*after) : Sums();
+    const Sums was = before ? with_holes(*before, for_owners(*before)) : Sums();
+    const Sums now = after ? with_holes(*after, for_owners(*after)) : Sums();
     if (before && after && before->uid == after->uid && before->gid == after->gid && was == now)
         return;
     if (before && was != Sums()) {
@@ -96,13 +127,10 @@ void TreeTable::charge_owners(const InodeRow* before, const InodeRow* after) {
     }
 }
 
-void TreeTable::charge_held(const InodeRow* before, const InodeRow* after) {
-    const Sums more =
-        (after ? while_held(*after) : Sums()) + -(before ? while_held(*before) : Sums());
+void TreeTable::charge_held(InodeId orphan, const Sums& more) {
     if (more == Sums()) return;
-    for (const InodeId dir : holds_.quota_dirs((before ? before : after)->ino)) {
-        const Sums now = stored(unlinked_account(dir)) + more;
-        unwritten_[unlinked_account(dir)] = now;
+    for (const InodeId dir : holds_.quota_dirs(orphan)) {
+        change_rows(unlinked_account(dir), more);
         charged_.insert(dir);
     }
 }
@@ -127,12 +155,36 @@ void TreeTable::count_owners() {
     unwritten_[kBeforeOwners] = {.files = counted_below_};
 }
 
+bool TreeTable::has_counted_holes() const { return holes_counted_below_ == kAllCounted; }
+
+// [120 a hole is filled]
+void TreeTable::count_holes() {
+    Statement::Cursor cursor = uncounted_.start(std::exchange(holes_counted_below_, kAllCounted));
+    for (uint32_t inodes = 0, sparse = 0; cursor.next(); ++inodes) {
+        const InodeRow row = InodeTable::read(cursor, 0);
+        if (inodes == kInodesPerCount || sparse == kSparseFilesPerCount) {
+            holes_counted_below_ = row.ino.value;
+            break;
+        }
+        const Sums holes{.holes = holes_in(row, own(row))};
+        if (holes == Sums()) continue;
+        ++sparse;
+        if (const std::optional<InodeId> account = account_of(row)) add(*account, holes);
+        if (while_held(row) != Sums()) charge_held(row.ino, holes);
+        if (row.ino.value >= counted_below_ || for_owners(row) == Sums()) continue;
+        for (InodeId owner : Owner::accounts(row.uid, row.gid)) add(owner, holes);
+    }
+    unwritten_[holes_row(kBeforeOwners)] = {.files = holes_counted_below_};
+}
+
 std::set<InodeId> TreeTable::owners(InodeId after, uint32_t limit) {
+    constexpr InodeId kEnd = holes_row(kBeforeOwners);
     carry_up();
     std::set<InodeId> found;
-    for (Statement::Cursor row = owners_.start(after, limit); row.next();)
+    for (Statement::Cursor row = owners_.start(after, limit, kEnd); row.next();)
         found.insert(row.id<InodeId>(0));
-    for (auto next = unwritten_.upper_bound(after); next != unwritten_.end() && limit > 0;
+    for (auto next = unwritten_.upper_bound(after);
+         next != unwritten_.end() && next->first < kEnd && limit > 0;
          ++next, --limit)
         found.insert(next->first);
     return found;
@@ -149,8 +201,7 @@ void TreeTable::carry_up() {
         const auto [dir, more] = *to_carry_.begin();
         to_carry_.erase(to_carry_.begin());
         if (more == Sums()) continue;
-        const Sums now = stored(dir) + more;
-        unwritten_[dir] = now;
+        change_rows(dir, more);
         if (dir == kRootInode || dir == kTrashAccount || Owner::is_account(dir)) continue;
         if (const std::optional<InodeRow> row = inodes_.load_any(dir)) {
             Sums& above = to_carry_[row->parent];
@@ -160,7 +211,7 @@ void TreeTable::carry_up() {
 }
 
 TreeTable::Unwritten TreeTable::unwritten() const {
-    return {{unwritten_.begin(), unwritten_.end()}, charged_, counted_below_};
+    return {{unwritten_.begin(), unwritten_.end()}, charged_, counted_below_, holes_counted_below_};
 }
 
 void TreeTable::restore(const Unwritten& earlier) {
@@ -168,6 +219,7 @@ void TreeTable::restore(const Unwritten& earlier) {
     unwritten_ = {earlier.sums.begin(), earlier.sums.end()};
     charged_ = earlier.charged;
     counted_below_ = earlier.counted_below;
+    holes_counted_below_ = earlier.holes_counted_below;
 }
 
 void TreeTable::write() {

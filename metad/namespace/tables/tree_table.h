@@ -11,6 +11,9 @@
 //
 // The bytes of a held orphan (metad/namespace/orphans.h) count for its owners, and in a separate
 // account of each of its quota directories. Those accounts are not carried up.
+//
+// From format 4 on, an account with sparse files has a second row, whose `bytes` are their holes.
+// A count of its own adds the holes of the files that were there before.
 // single-thread: the metad loop.
 #pragma once
 
@@ -29,6 +32,8 @@ namespace lumeofs::metad {
 inline constexpr InodeId kTrashAccount{0};
 inline constexpr uint64_t kUnlinkedBit = uint64_t{1} << 62;  // no inode number has it
 constexpr InodeId unlinked_account(InodeId dir) { return InodeId{dir.value | kUnlinkedBit}; }
+inline constexpr uint64_t kHolesBit = uint64_t{1} << 61;  // no account has it
+constexpr InodeId holes_row(InodeId account) { return InodeId{account.value | kHolesBit}; }
 
 class TreeTable {
 public:
@@ -37,14 +42,20 @@ public:
     // One step of the count reads this many inodes, and stops early at this many owners.
     static constexpr uint32_t kInodesPerCount = 1'000;
     static constexpr uint32_t kOwnersPerCount = 200;
+    static constexpr uint32_t kSparseFilesPerCount = 32;
     TreeTable(Db& db, InodeTable& inodes, HoldTable& holds);
 
-    Sums below(InodeId dir);            // or of an owner's account
-    Sums quota_usage(InodeId account);  // with the held orphans
+    Sums below(InodeId dir);  // or of an owner's account
+    // With the held orphans. Its `bytes` are the stored ones, and it has no holes.
+    Sums quota_usage(InodeId account);
     Sums with_all_below(const InodeRow& row);
+    // These three have no holes yet.
     static Sums own(const InodeRow& row);
     static Sums while_held(const InodeRow& row);  // zero unless it is a held orphan
     static Sums for_owners(const InodeRow& row);
+    // Adds them to one of those, if their count has passed the inode.
+    Sums with_holes(const InodeRow& row, Sums sums) const;
+    static uint64_t holes_in(const InodeRow& row, const Sums& sums);
     static std::optional<InodeId> account_of(const InodeRow& row);
 
     // Before a row changes; null: it is not there yet, or any more.
@@ -61,6 +72,7 @@ public:
         std::vector<std::pair<InodeId, Sums>> sums;
         std::set<InodeId> charged;
         uint64_t counted_below = 0;
+        uint64_t holes_counted_below = 0;
     };
     Unwritten unwritten() const;
     void restore(const Unwritten& earlier);
@@ -70,11 +82,17 @@ public:
     // The next `limit` accounts of owners, and possibly further ones or some without usage.
     std::set<InodeId> owners(InodeId after, uint32_t limit);
 
+    bool counts_holes_of(InodeId ino) const { return ino.value < holes_counted_below_; }
+    bool has_counted_holes() const;
+    void count_holes();  // the first or next step; requires: Feature::stored_sums
+
 private:
     void charge_owners(const InodeRow* before, const InodeRow* after);
-    void charge_held(const InodeRow* before, const InodeRow* after);
+    void charge_held(InodeId orphan, const Sums& more);
     void add(InodeId dir, const Sums& more);
-    Sums stored(InodeId dir);
+    Sums load_row(InodeId key);
+    Sums stored(InodeId dir);                         // both rows
+    void change_rows(InodeId dir, const Sums& more);  // of this account alone
 
     Db& db_;
     InodeTable& inodes_;
@@ -88,7 +106,8 @@ private:
     std::map<InodeId, Sums, std::greater<>> to_carry_;
     std::map<InodeId, Sums> unwritten_;
     std::set<InodeId> charged_;
-    uint64_t counted_below_ = 0;  // inode number; stored as `files` of kBeforeOwners
+    uint64_t counted_below_ = 0;        // inode number; stored as `files` of kBeforeOwners
+    uint64_t holes_counted_below_ = 0;  // likewise, in its row of holes
 };
 
 }  // namespace lumeofs::metad

@@ -12,14 +12,20 @@ TrashClock::TrashClock(Leader& leader)
     if (const auto saved = record::TrashTime::load(leader.records())) now_ = saved->time;
 }
 
+// Nothing ages before the oldest entry was removed, or the oldest lock in force was taken.
+Nanos TrashClock::start_of_oldest(Nanos cluster) const {
+    const std::vector<TrashRow> oldest = leader_.state.trash_after(0, 1);
+    const Nanos removed = oldest.empty() ? cluster : static_cast<Nanos>(oldest.front().entry);
+    const auto locks = leader_.state.snapshot_locks(now_);
+    return locks.count == 0 ? removed : std::min(removed, locks.first_taken);
+}
+
 void TrashClock::tick() {
     const Nanos cluster = leader_.cluster_time();
     const Nanos elapsed = leader_.loop.now() - ticked_at_;
     ticked_at_ += elapsed;
-    // No entry ages before the oldest one was removed.
-    const std::vector<TrashRow> oldest = leader_.state.trash_after(0, 1);
-    now_ = std::max(now_ + elapsed + elapsed / 16,
-                    oldest.empty() ? cluster : static_cast<Nanos>(oldest.front().entry));
+    now_ += elapsed + elapsed / 16;
+    if (cluster - now_ > kTimeStepFollowed) now_ = std::max(now_, start_of_oldest(cluster));
     const bool lags =
         cluster - now_ > kTimeStepFollowed && !planted_bug("metad.trash_follows_clock");
     if (!lags) now_ = cluster;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// The time by which trash entries expire. It does not follow a large forward step of the cluster's
-// time, which may be a wrong clock, but runs 1/16 fast until it has caught up. Downtime of all
-// metads looks the same, and so extends the retention. While it lags, a directive passes it on to
-// the next leader. single-thread: the metad loop.
+// The time by which trash entries and snapshot locks expire. It does not follow a large forward
+// step of the cluster's time, which may be a wrong clock, but runs 1/16 fast until it has caught
+// up. Downtime of all metads looks the same, and so extends the retention. While it lags, a
+// directive passes it on to the next leader. single-thread: the metad loop.
 #pragma once
 
 #include "metad/service/leader/leader.h"
@@ -17,6 +17,8 @@ public:
     Nanos now() const { return now_; }
 
 private:
+    Nanos start_of_oldest(Nanos cluster) const;
+
     Leader& leader_;
     Nanos now_;
     Nanos ticked_at_;

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "common/base/inode_flags.h"
 #include "common/base/planted_bug.h"
 #include "common/base/rule_values.h"
 #include "common/wire/footprint.h"
@@ -22,6 +23,16 @@ bool is_move(const wire::MutationOpUnion& op) {
     }
     const auto* rename = op.AsRename();
     return op.AsLink() || op.AsRestore() || (rename && rename->parent != rename->new_parent);
+}
+
+// The inode on which it may lower a limit. An owner that loses its limit gets the default one.
+InodeId limited_by(const wire::MutationOpUnion& op) {
+    if (const auto* set = op.AsSetXattr(); set && is_quota_limit(set->name))
+        return InodeId{set->ino};
+    const auto* remove = op.AsRemoveXattr();
+    const bool is_of_owner = remove && is_quota_limit(remove->name) &&
+                             remove->name != kQuotaBytesName && remove->name != kQuotaInodesName;
+    return InodeId{is_of_owner ? remove->ino : 0};
 }
 
 bool holds_all(const wire::MutationOpUnion& op) {
@@ -46,8 +57,7 @@ std::vector<InodeId> Gates::tops_of(const wire::MutationT& mutation) const {
     if (holds_all(op)) return {kRootInode};
     if (mutation.caller && mutation.caller->uid != 0) return {};
     if (const auto* make = op.AsMakeSnapshot()) return {InodeId{make->dir}};
-    if (const auto* set = op.AsSetXattr(); set && is_quota_limit(set->name))
-        return {InodeId{set->ino}};
+    if (const InodeId top = limited_by(op)) return {top};
     return {};
 }
 
@@ -135,7 +145,7 @@ void Gates::open(GatePtr& gate) {
 void Gates::proposed(const wire::MutationOpUnion& op) { moves_ += is_move(op) ? 1 : 0; }
 
 void Gates::applied(const wire::MutationOpUnion& op) {
-    if (const auto* set = op.AsSetXattr(); set && is_quota_limit(set->name)) ++limits_set_;
+    if (limited_by(op)) ++limits_set_;
     if (is_move(op) && --moves_ == 0 && std::ranges::any_of(closed_, &Gate::drains)) wake();
 }
 

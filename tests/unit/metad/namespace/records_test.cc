@@ -16,6 +16,7 @@
 #include "metad/namespace/records/rollback.h"
 #include "metad/namespace/records/sessions.h"
 #include "metad/namespace/records/settings.h"
+#include "metad/namespace/records/snapshot_lock.h"
 #include "metad/namespace/records/snapshot_schedule.h"
 #include "metad/namespace/records/upkeep.h"
 #include "metad/namespace/records/volumes.h"
@@ -139,6 +140,8 @@ TEST_CASE("records: orders and settings keep their rows") {
         setting::kDefaultReplicas);
     pin(LongestNodeLease{100}, "21|0|longest_node_lease_ns|0|100");
     pin(SnapshotSchedule{kDir, 90 * kMinute, 5, 2}, "22|9|90m|0|8197", kDir, 90 * kMinute);
+    pin(SnapshotSchedule{kDir, kHour, 5, 0, 77}, "22|9|1h|77|5", kDir, kHour);
+    CHECK(shown(SnapshotLock{7, 100}.save()) == "29|7||0|100");
     pin(SnapshotSchedule{kDir, 7 * kDay, 4'000, 0}, "22|9|7d|0|4000", kDir, 7 * kDay);
 }
 
