@@ -96,7 +96,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       directories_(loop_, meta_, known_names_, options_),
       flusher_(
           loop_, meta_, known_names_, chunks_, inodes_, options_.dirty_limit, flusher_events()),
-      quotas_(loop_, meta_, known_names_.log(), inodes_, flusher_),
+      quotas_(loop_, meta_, chunks_, known_names_.log(), inodes_, flusher_),
       leases_(loop_,
               meta_,
               known_names_,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/coherence/quotas.h"
 
+#include "client/coherence/taken_space.h"
 #include "common/base/owner.h"
 #include "common/base/planted_bug.h"
 
@@ -9,8 +10,31 @@ namespace {
 
 constexpr Nanos kReleaseAwaited = 2 * kSecond;
 
-uint64_t growth_to(uint64_t size, const Held& held) {
-    return size - std::min(size, std::max(held.size, held.attr.reserved_end));
+uint64_t block_start(uint64_t offset) { return offset / kBlockSize * kBlockSize; }
+uint64_t block_end(uint64_t offset) { return block_start(offset + kBlockSize - 1); }
+uint64_t excess(uint64_t amount, uint64_t over) { return amount - std::min(amount, over); }
+
+uint64_t charged_end(const Held& held) { return std::max(held.size, held.attr.reserved_end); }
+uint64_t committed_end(const Held& held) {
+    return std::max(held.attr.size, held.attr.reserved_end);
+}
+uint64_t committed_holes(const Held& held) {
+    return excess(block_end(committed_end(held)), block_end(held.attr.allocated));
+}
+
+// As InodeRow::stored_size() of the leader.
+uint64_t charge_of(uint64_t end, uint64_t holes) {
+    return std::min(end, excess(block_end(end), holes));
+}
+
+// The blocks of the range that the file reaches already.
+DataRange blocks_inside(const Held& held, DataRange range) {
+    const uint64_t start = block_start(range.offset);
+    return {start, excess(block_end(std::min(range.end(), charged_end(held))), start)};
+}
+
+uint64_t skipped_by(const Held& held, DataRange range) {
+    return excess(block_start(range.offset), block_end(charged_end(held)));
 }
 
 // A closed file that may be unlinked. It counts towards quotas until the leader hears of the close.
@@ -19,10 +43,14 @@ bool awaits_release(const Inode& inode) {
            (!inode.held || inode.held->attr.nlink == 0);
 }
 
-uint64_t uncommitted_growth(const Inode& inode) {
-    const Held* held = inode.held.get();
-    if (!held || held->quota_accounts.empty() || !inode.dirty()) return 0;
-    return held->size - std::min(held->size, std::max(held->attr.size, held->attr.reserved_end));
+// A truncation finds everything committed, and may leave skipped ranges beyond the end.
+void forget_committed(const Inode& inode) {
+    Held& held = *inode.held;
+    if (held.size <= held.attr.size) held.holes.skipped = {};
+    held.holes.skipped.forget_before(held.attr.size);
+    if (!inode.dirty()) held.holes.filled = {};
+    if (!held.holes.filled.empty())
+        held.holes.filled.forget_before(inode.unwritten.buffer().last_clean() + 1);
 }
 
 bool has_gathered_owner(const Held& held) { return held.gathered.uid || held.gathered.gid; }
@@ -50,6 +78,7 @@ void Quotas::learn(const wire::MetaReplyT& reply) {
     const InodePtr inode = reply.attr ? inodes_.find(InodeId{reply.attr->ino}) : nullptr;
     const Held* held = inode ? inode->held.get() : nullptr;
     const bool is_regrant = held && reply.lease == wire::LeaseMode::write && inode->dirty();
+    holes_are_free_ |= reply.holes_are_free;
     const auto learn_room = [&](const wire::QuotaRoom& room) {
         Account& known = accounts_[InodeId{room.root()}];
         if (room.as_of() >= known.room.as_of()) known.room = room;
@@ -81,6 +110,37 @@ void Quotas::change_owner(InodeId ino, InodeId owner, bool limits_bytes) {
 
 // --- growth
 
+uint64_t Quotas::holes_of(const Held& held) const {
+    if (!holes_are_free_) return 0;
+    const bool has_grown = held.size > held.attr.size;
+    return committed_holes(held) + (has_grown ? held.holes.skipped.sum_from(held.attr.size) : 0);
+}
+
+// An upper bound, which is exact for a file without holes and for a measured range.
+uint64_t Quotas::growth_by(const Held& held, DataRange range, Asked asked) const {
+    const uint64_t end = charged_end(held), holes = holes_of(held);
+    const uint64_t filled =
+        std::min(holes, excess(blocks_inside(held, range).length, asked.value_or(0)));
+    const uint64_t skipped = holes_are_free_ ? skipped_by(held, range) : 0;
+    return excess(charge_of(std::max(end, range.end()), holes - filled + skipped),
+                  charge_of(end, holes));
+}
+
+// A filled hole is in the tally until the chunkds have the write, and then among their new blocks.
+uint64_t Quotas::uncommitted_growth(const Inode& inode) const {
+    const Held* held = inode.held.get();
+    if (!held || held->quota_accounts.empty() || !inode.dirty()) return 0;
+    uint64_t holes = holes_of(*held);
+    if (holes != 0) {
+        const Unwritten& changes = inode.unwritten;
+        holes = excess(holes,
+                       held->holes.filled.sum_from(changes.buffer().last_clean() + 1) +
+                           changes.chunks.untold_bytes());
+    }
+    return excess(charge_of(charged_end(*held), holes),
+                  charge_of(committed_end(*held), holes_are_free_ ? committed_holes(*held) : 0));
+}
+
 // Any bound from kUncommittedMax on causes a recount, so larger growth is capped.
 void Quotas::count_growth(const Inode& inode) {
     const uint64_t growth = std::min(uncommitted_growth(inode), kUncommittedMax);
@@ -102,10 +162,10 @@ Inodes::Table Quotas::recount(const std::vector<InodeId>& accounts) {
     return growing;
 }
 
-// A write far behind the end grows the file by more than the bound. It needs a fresh answer.
-Quotas::Verdict Quotas::compare(const Held& held, uint64_t size, bool asked) const {
+// A large reservation grows the file by more than the bound. It needs a fresh answer.
+Quotas::Verdict Quotas::compare(const Held& held, DataRange range, Asked asked) const {
     Verdict verdict = Verdict::fits;
-    const uint64_t growth = growth_to(size, held);
+    const uint64_t growth = growth_by(held, range, asked);
     if (growth == 0) return verdict;
     for (const InodeId id : held.quota_accounts) {
         const Account& account = accounts_.at(id);
@@ -118,38 +178,110 @@ Quotas::Verdict Quotas::compare(const Held& held, uint64_t size, bool asked) con
     return verdict;
 }
 
-Quotas::Verdict Quotas::judge(const Inode& inode, uint64_t size, bool asked) {
+Quotas::Verdict Quotas::judge(const Inode& inode, DataRange range, Asked asked) {
     const Held& held = *inode.held;
-    if (compare(held, size, false) != Verdict::fits) {
+    if (held.quota_accounts.empty()) return Verdict::fits;
+    forget_committed(inode);
+    if (compare(held, range, {}) != Verdict::fits) {
         recount(held.quota_accounts);
-        if (const Verdict exact = compare(held, size, asked); exact != Verdict::fits) return exact;
+        if (const Verdict exact = compare(held, range, asked); exact != Verdict::fits) return exact;
     }
-    for (const InodeId id : held.quota_accounts) {
-        Account& account = accounts_.at(id);
-        account.uncommitted += growth_to(size, held);
-        account.grown += growth_to(size, held);
-    }
+    accept(inode, range, asked);
     return Verdict::fits;
 }
 
-void Quotas::ask(const InodePtr& inode, uint64_t size, const Task& then) {
-    const uint64_t growth = growth_to(size, *inode->held), number = ++asks_;
-    blocked_[number] = {inode, size, then};
+void Quotas::accept(const Inode& inode, DataRange range, Asked asked) {
+    Held& held = *inode.held;
+    if (held.quota_accounts.empty()) return;
+    forget_committed(inode);
+    const uint64_t growth = growth_by(held, range, asked);
+    for (const InodeId id : held.quota_accounts) {
+        Account& account = accounts_.at(id);
+        account.uncommitted += growth;
+        account.grown += growth;
+    }
+    if (holes_of(held) != 0)
+        held.holes.filled.add(inode.last_change() + 1,
+                              excess(blocks_inside(held, range).length, asked.value_or(0)));
+    if (holes_are_free_)
+        held.holes.skipped.add(block_end(charged_end(held)), skipped_by(held, range));
+}
+
+void Quotas::ask_leader(const InodePtr& inode, DataRange range, uint64_t taken, const Task& then) {
+    wire::StatFsT op;
+    op.ino = inode->ino.value;
+    op.growth = inode->held ? growth_by(*inode->held, range, taken) : 0;
+    meta_.query({}, op, [=, this, was = inode->shown()](const MetaAnswer& answer) {
+        const Attr now = inode->shown();
+        if (inode->held && answer.status.is_ok() && now.uid == was.uid && now.gid == was.gid &&
+            !has_gathered_owner(*inode->held))
+            learn_accounts(*inode, answer.reply);
+        // `changes` is the excess over the file's quotas. Without an answer, no page is refused.
+        if (inode->held && op.growth != 0) {
+            const uint64_t left =
+                std::min(kOverdraftMax / 4, excess(kOverdraftMax, answer.reply.changes));
+            for (const InodeId id : inode->held->quota_accounts) {
+                accounts_.at(id).overdraft = left;
+                accounts_.at(id).is_overdrawn = left == 0;
+            }
+        }
+        then();
+    });
+}
+
+void Quotas::measure(const InodePtr& inode,
+                     DataRange range,
+                     const std::function<void(uint64_t)>& then) {
+    const DataRange inside = blocks_inside(*inode->held, range);
+    if (inside.length == 0 || holes_of(*inode->held) == 0) return then(0);
+    // An overwrite must not fail with EDQUOT because a chunkd is silent.
+    measure_taken_space(meta_, chunks_, inode->ino, inside, [=](const Result<uint64_t>& taken) {
+        then(taken ? *taken : inside.length);
+    });
+}
+
+Quotas::Verdict Quotas::judge_page(const Inode& inode, DataRange range, Asked asked) {
+    const std::vector<InodeId>& accounts = inode.held->quota_accounts;
+    const uint64_t growth = accounts.empty() ? 0 : growth_by(*inode.held, range, asked);
+    const auto lacks_room = [&](InodeId id) {
+        return growth != 0 && accounts_.at(id).uncommitted + growth > accounts_.at(id).room.bytes();
+    };
+    for (const InodeId id : accounts) {
+        if (lacks_room(id) && accounts_.at(id).overdraft == 0)
+            return asked && accounts_.at(id).is_overdrawn ? Verdict::refused : Verdict::ask;
+    }
+    for (const InodeId id : accounts) {
+        if (lacks_room(id)) accounts_.at(id).overdraft = excess(accounts_.at(id).overdraft, growth);
+    }
+    accept(inode, range, asked);
+    return Verdict::fits;
+}
+
+void Quotas::ask_for_page(const InodePtr& inode,
+                          DataRange range,
+                          const std::function<void(Asked)>& then) {
+    ask_leader(inode, range, 0, [=, this] {
+        const auto is_overdrawn = [this](InodeId id) { return accounts_.at(id).is_overdrawn; };
+        if (!inode->held || std::ranges::none_of(inode->held->quota_accounts, is_overdrawn))
+            return then({});
+        measure(inode, range, [then](uint64_t taken) { then(taken); });
+    });
+}
+
+void Quotas::ask(const InodePtr& inode, DataRange range, const std::function<void(Asked)>& then) {
+    const uint64_t number = ++asks_;
+    blocked_[number] = {inode, range, [then] { then({}); }};
+    const auto measured = [=, this](uint64_t taken) {
+        ask_leader(inode, range, taken, [=] { then(taken); });
+    };
     const Task flushed = [=, this] {
         if (blocked_.erase(number) == 0) return;
-        wire::StatFsT op;
-        op.ino = inode->ino.value;
-        op.growth = growth;
-        meta_.query({}, op, [=, this, was = inode->shown()](const MetaAnswer& answer) {
-            const Attr now = inode->shown();
-            if (inode->held && answer.status.is_ok() && now.uid == was.uid && now.gid == was.gid &&
-                !has_gathered_owner(*inode->held))
-                learn_accounts(*inode, answer.reply);
-            then();
-        });
+        if (!inode->held) return then({});
+        measure(inode, range, measured);
     };
     Inodes::Table growing = recount(inode->held->quota_accounts);
-    if (has_gathered_owner(*inode->held)) growing[inode->ino] = inode;
+    if (has_gathered_owner(*inode->held) || holes_of(*inode->held) != 0)
+        growing[inode->ino] = inode;
     flusher_.flush_each(growing, [=, this] {
         if (blocked_.contains(number))
             after_releases(unreleased(), loop_.now() + kReleaseAwaited, flushed);
@@ -164,7 +296,7 @@ void Quotas::resume_writers() {
         const Held* held = entry.second.inode->held.get();
         if (!held) return false;
         if (std::exchange(counted, held->quota_accounts) != held->quota_accounts) recount(counted);
-        if (compare(*held, entry.second.size, false) != Verdict::fits) return false;
+        if (compare(*held, entry.second.range, {}) != Verdict::fits) return false;
         resumed.push_back(entry.second.then);
         return true;
     });
@@ -187,7 +319,7 @@ void Quotas::commit_if_due(const InodePtr& inode) {
 }
 
 void Quotas::before_clone(const Inode& inode, uint64_t size, const Task& then) {
-    if (!inode.held || compare(*inode.held, size, false) == Verdict::fits) return then();
+    if (!inode.held || compare(*inode.held, {0, size}, {}) == Verdict::fits) return then();
     flusher_.flush_each(recount(inode.held->quota_accounts), then);
 }
 

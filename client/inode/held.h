@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "client/base/types.h"
+#include "client/inode/hole_changes.h"
 #include "client/inode/read_cache.h"
 #include "client/rpc/chunk_client.h"
 #include "common/wire/messages.h"
@@ -80,6 +81,7 @@ struct Held {
     int64_t changed_at = 0;  // the ctime of the last write, or of the last of these
     Bytes inline_data;       // at most kInlineMax
     InlineChange inline_change;
+    HoleChanges holes;
     MovingOut moving;
     bool grower = false;  // allocated since the last clean release
     // A write beyond the size has failed: a commit is to cut what is left of it.

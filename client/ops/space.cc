@@ -28,6 +28,7 @@ struct Space::Job {
     uint32_t mode = 0;
     uint64_t from = 0, end = 0;  // what is left
     StatusDone done;
+    bool has_fitted = false;  // into the quotas
 
     // Of the step under way.
     uint64_t step_end = 0;
@@ -94,7 +95,7 @@ void Space::begin_step(const JobPtr& job) {
             job->end = next_border(job->end, kBlockSize);
         job->step_end = std::min(job->end, next_border(job->from + 1, kChunkSize));
         const Task step = [=, this] {
-            job->has(kFallocatePunchHole) ? punch(job) : check_quota(job, false);
+            job->has(kFallocatePunchHole) ? punch(job) : check_quota(job, {});
         };
         if (!zeros || job->from >= job->held().tail_start() || job->held().may_overwrite())
             return step();
@@ -190,15 +191,17 @@ void Space::punch_whole(const JobPtr& job) {
 
 // --- reserving
 
-// Of all that is left.
-void Space::check_quota(const JobPtr& job, bool asked) {
-    switch (quotas_.judge(*job->inode, job->end, asked)) {
-        case Quotas::Verdict::fits: return reserve(job);
+// The first step checks the whole range.
+void Space::check_quota(const JobPtr& job, Quotas::Asked asked) {
+    const DataRange left{job->from, (job->has_fitted ? job->step_end : job->end) - job->from};
+    switch (quotas_.judge(*job->inode, left, asked)) {
+        case Quotas::Verdict::fits: job->has_fitted = true; return reserve(job);
         case Quotas::Verdict::refused: return end_step(job, Status(Errc::dquot));
         case Quotas::Verdict::ask: break;
     }
-    const StatusDone next = then(job, [=, this] { check_quota(job, true); });
-    quotas_.ask(job->inode, job->end, [next] { next(Status()); });
+    quotas_.ask(job->inode, left, [=, this](Quotas::Asked answer) {
+        then(job, [=, this] { check_quota(job, answer); })(Status());
+    });
 }
 
 void Space::reserve(const JobPtr& job) {

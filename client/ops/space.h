@@ -64,7 +64,7 @@ private:
     auto then(const JobPtr& job, Next next);
     void punch(const JobPtr& job);
     void punch_whole(const JobPtr& job);
-    void check_quota(const JobPtr& job, bool asked);
+    void check_quota(const JobPtr& job, Quotas::Asked asked);
     void reserve(const JobPtr& job);
     void reserve_inline(const JobPtr& job);
     void make_writable(const JobPtr& job, bool tail, const Task& next);

@@ -89,6 +89,20 @@ bool Writer::writes_through(const Handle& file, const WriteJob& job) const {
     return locks_.holds_any() && !planted_bug("client.locked_write_buffered");
 }
 
+void Writer::ask_quotas(const Caller& caller,
+                        const HandlePtr& file,
+                        const WriteJob& job,
+                        DataRange range,
+                        const Done<uint64_t>& done) {
+    const auto repeat = [=, this](Quotas::Asked asked) {
+        WriteJob again = job;
+        again.quota_asked = asked;
+        write(caller, file, again, done);
+    };
+    job.way == Way::of_page ? quotas_.ask_for_page(file->inode, range, repeat)
+                            : quotas_.ask(file->inode, range, repeat);
+}
+
 // Requires: the write lease is held and counts, nobody has exclusive use.
 void Writer::admit(const Caller& caller,
                    const HandlePtr& file,
@@ -102,15 +116,12 @@ void Writer::admit(const Caller& caller,
     if (Status may = pages_.check_unleased(inode, job.way); !may.is_ok()) return done(may);
     const uint32_t forbids = offset == held.size ? InodeFlags::kImmutable : InodeFlags::kProtected;
     if ((held.attr.flags & forbids) != 0) return done(Errc::perm);
-    const Quotas::Verdict verdict = caller.recovers
-                                        ? Quotas::Verdict::fits
-                                        : quotas_.judge(*inode, offset + size, job.quota_asked);
+    const Quotas::Verdict verdict =
+        caller.recovers           ? Quotas::Verdict::fits
+        : job.way == Way::of_page ? quotas_.judge_page(*inode, {offset, size}, job.quota_asked)
+                                  : quotas_.judge(*inode, {offset, size}, job.quota_asked);
     if (verdict == Quotas::Verdict::refused) return done(Errc::dquot);
-    if (verdict == Quotas::Verdict::ask) {
-        WriteJob again = job;
-        again.quota_asked = true;
-        return quotas_.ask(inode, offset + size, [=, this] { write(caller, file, again, done); });
-    }
+    if (verdict == Quotas::Verdict::ask) return ask_quotas(caller, file, job, {offset, size}, done);
     // The inode must name this session before data is acknowledged that the empty file lacks (R3).
     if (held.is_unknown_writer() && !job.announced && job.way != Way::of_page &&
         !planted_bug("client.first_write_unannounced")) {

@@ -25,7 +25,7 @@ struct WriteJob {
     // The end of the file is chosen once, when the write is taken in, under the lease [30 append at
     // an old end]. `offset` is then where the kernel has it.
     bool at_end = false;
-    bool quota_asked = false;
+    Quotas::Asked quota_asked = {};
     bool announced = false;  // by an empty commit (R3)
 };
 
@@ -72,6 +72,11 @@ private:
                const HandlePtr& file,
                const WriteJob& job,
                Done<uint64_t> done);
+    void ask_quotas(const Caller& caller,
+                    const HandlePtr& file,
+                    const WriteJob& job,
+                    DataRange range,
+                    const Done<uint64_t>& done);
     bool writes_through(const Handle& file, const WriteJob& job) const;
 
     MetaClient& meta_;

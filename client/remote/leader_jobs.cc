@@ -31,7 +31,7 @@ Result<uint64_t> RemoteFs::Inside::order_job(Op op) {
     return answer.reply.changes;
 }
 
-Result<uint64_t> RemoteFs::start_removal(const std::string& directory) {
+Result<uint64_t> RemoteFs::start_removal(const std::string& directory, bool bypasses_trash) {
     std::string parent, name;
     split(directory, &parent, &name);
     if (name.empty() || name == "." || name == "..")
@@ -42,6 +42,7 @@ Result<uint64_t> RemoteFs::start_removal(const std::string& directory) {
     wire::StartTreeJobT op = job_request(wire::TreeJobKind::remove, top.ino, directory);
     op.parent = above.ino.value;
     op.name = name;
+    op.bypasses_trash = bypasses_trash;
     return inside_->order_job(std::move(op));
 }
 

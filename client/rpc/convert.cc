@@ -90,6 +90,7 @@ wire::SetAttrT to_wire(InodeId ino, const SetAttrs& attrs) {
     if (attrs.size) {
         add(Bits::size);
         op.size = *attrs.size;
+        op.sparse = true;
         op.blocks_before = attrs.blocks_before;
         op.blocks_left = attrs.blocks_left;
     }

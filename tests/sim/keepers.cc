@@ -12,13 +12,13 @@ namespace {
 using client::Attr;
 using client::Opened;
 
-constexpr uint64_t kQuotaBytes = uint64_t{400} << 20, kQuotaInodes = 7;
+constexpr uint64_t kQuotaStrides = 25, kQuotaInodes = 7;
 constexpr uint64_t kStride = uint64_t{16} << 20;  // a byte at the end of each
 constexpr Nanos kTrashTime = 6 * kSecond;         // more than any two clocks differ
 
 // Each client has a directory below the quota, and one beside it from which files are moved in.
 // With `of_group` the quota is a group's, and a file is given to that group before it moves.
-// One file reserves space before it grows, and one is unlinked first.
+// One file reserves space before it grows, one gets its length first, and one is unlinked first.
 class Filler : public Keeper {
 public:
     Filler(Cluster& cluster, size_t client, Prng random, Kept& kept, bool of_group)
@@ -43,11 +43,17 @@ private:
         const auto opened = [=, this](const Result<Opened>& file) {
             if (!file) return next(file);
             file_ = file->handle;
-            const auto fill = [this, size = file->attr.size](const Status&) {
+            const auto fill = [this, size = file->attr.size](const auto&) {
                 grow(size, random_.between(1, 30));
             };
             if (name == "4") return vfs_.unlink({}, inside_, name, then("unlink", fill));
-            if (name != "3") return fill({});
+            if (name == "2") {
+                client::SetAttrs longer;
+                longer.size = file->attr.size + 10 * kStride;
+                return vfs_.setattr(
+                    {}, file->attr.ino, file_, longer, then("truncate", fill, Errc::dquot));
+            }
+            if (name != "3") return fill(Status());
             vfs_.fallocate({},
                            file_,
                            client::kFallocateKeepSize,
@@ -60,6 +66,11 @@ private:
     }
 
     void set_up() {
+        metad::MetadServer* leader = cluster_.leader();
+        if (leader == nullptr) return soon(kSecond, [this] { begin(); });
+        const bool counts_blocks = leader->state().format().has(Feature::stored_sums);
+        if (kept_.quota_bytes == 0)
+            kept_.quota_bytes = kQuotaStrides * (counts_blocks ? kBlockSize : kStride);
         const auto make_own = [this](InodeId dir) {
             kept_.quota = of_group_ ? kGroup.account() : dir;
             make_directory(dir, std::to_string(client_), [this](InodeId inside) {
@@ -77,7 +88,7 @@ private:
                 const std::string prefix = of_group_
                                                ? fmt::format("lumeofs.quota.group.{}.", kGroup.id)
                                                : "lumeofs.quota.";
-                set_rule(at, prefix + "bytes", std::to_string(kQuotaBytes), [=, this] {
+                set_rule(at, prefix + "bytes", std::to_string(kept_.quota_bytes), [=, this] {
                     set_rule(at, prefix + "inodes", std::to_string(kQuotaInodes), [=] {
                         make_own(dir);
                     });
@@ -379,10 +390,12 @@ void Keepers::watch_quota() {
         if (shared_.owner_quotas && leader->state().resolve(kRootInode, name)) return;
     }
     const metad::Sums used = leader->state().sums_below(kept_.quota);
-    const uint64_t most = kQuotaBytes + (kClients - 1) * client::Quotas::kUncommittedMax;
-    if (used.inodes() > kQuotaInodes || used.bytes > most)
+    const uint64_t most =
+        kept_.quota_bytes +
+        (kClients - 1) * std::min(kept_.quota_bytes, client::Quotas::kUncommittedMax);
+    if (used.inodes() > kQuotaInodes || used.stored() > most)
         cluster_.fail(fmt::format(
-            "I22: {} inodes and {} bytes are below the quota", used.inodes(), used.bytes));
+            "I22: {} inodes and {} bytes are below the quota", used.inodes(), used.stored()));
 }
 
 std::string Keepers::unfinished() const {

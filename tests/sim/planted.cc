@@ -101,7 +101,6 @@ constexpr PlantedBug kPlanted[] = {
     {"metad.gate_gives_leases", 0, 9, "only-keepers,-all"},
     {"metad.log_below_quota", 0, 1, "only-keepers,-all"},
     {"ns.loans_ignored", 0, 2, "only-keepers,-all"},
-    {"client.room_without_commit", 0, 15, "only-keepers,-all"},
     {"ns.restored_is_purged", 0, 2, "only-keepers,-all"},
     {"ns.open_file_is_purged", 0, 2, "only-keepers,-all"},
     // Volumes.

@@ -183,6 +183,7 @@ lumeo_unit(overload overload MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(overload chunkd.removals_unheard)
 lumeo_unit(space space MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(space metad.nospc_before_trash metad.trash_follows_clock metad.unknown_holds_end)
+lumeo_planted(space client.room_without_commit CASE "quota: a second mount passes*")
 lumeo_unit(leases leases MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(leases metad.writer_ignores_readers metad.holder_skips_recall metad.first_writer_answers
     metad.span_without_end ns.partial_cuts_tail client.partial_knows_size client.reads_outside_span

@@ -50,7 +50,7 @@ def quota_usage_is_exact(site, users, _snapshots):
         for user in users:
             size = sum(map(size_of, user.model.values()))
             # A gateway that fails while it removes an ended upload leaves it to the hourly expiry.
-            size += sum(path.stat().st_size
+            size += sum(min(path.stat().st_size, -(-path.stat().st_blocks // 8) * 4096)
                         for path in user.home(site.machines[0]).glob(UPLOAD_PREFIX + "*/*"))
             assert usage[user.uid] == size, f"{user.name} has {size} bytes, not {usage[user.uid]}"
         return True

@@ -230,7 +230,8 @@ class Load:
 
     def exceed_quota(self, machine):
         path = self.path(machine, self.some_file())
-        expect_refusal(errno.EDQUOT, os.truncate, path, 2 * QUOTA_BYTES)
+        with open(path, "r+b") as file:
+            expect_refusal(errno.EDQUOT, os.posix_fallocate, file.fileno(), 0, 2 * QUOTA_BYTES)
 
     def read_as_stranger(self, machine):
         with acting_as(STRANGER):

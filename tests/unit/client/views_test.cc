@@ -3,7 +3,6 @@
 #include <sys/stat.h>
 
 #include "client/base/view_numbers.h"
-#include "client/coherence/quotas.h"
 #include "common/rpc/peer.h"
 #include "common/wire/codec.h"
 #include "tests/unit/client/namer.h"
@@ -317,20 +316,6 @@ TEST_CASE("quota: a writer whose file comes below one by a link learns of it") {
     REQUIRE(a.append(f.handle, 0, 1) == 1);
     REQUIRE(a.fsync(f.handle).is_ok());
     CHECK(a.append(f.handle, 1, 9) == 4);
-}
-
-TEST_CASE("quota: a second mount passes it by what one may leave uncommitted [81]") {
-    Cluster c;
-    Keeper a(c, 1), b(c, 2);
-    const InodeId d = a.mkdir(kRootInode, "d")->ino;
-    a.rule(d, kQuotaBytesName, "1G");
-    const Opened f = *a.create_in(d, "f"), g = *b.create_in(d, "g");
-    REQUIRE(b.write(g.handle, 0, Bytes(1, 1)).is_ok());
-    REQUIRE(a.truncate(f.attr.ino, 1'000 * kMiB).is_ok());
-    uint64_t end = 0;  // a byte in each MiB
-    while (b.write(g.handle, end + kMiB - 1, Bytes(1, 1)).is_ok()) end += kMiB;
-    CHECK(end >= 24 * kMiB);
-    CHECK(end <= 24 * kMiB + Quotas::kUncommittedMax);
 }
 
 }  // namespace

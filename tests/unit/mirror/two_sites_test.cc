@@ -101,6 +101,29 @@ public:
         }
     }
 
+    // I44
+    void remove_directory_with_lock() {
+        REQUIRE(a_.user.mkdir(kRootInode, "d").is_ok());
+        mirror::Site home = b_.site(), away = a_.site();
+        mirror::Line line(
+            b_.way.loop, [this](const auto& start) { await(start); }, home, away);
+        REQUIRE(line.wait_until_up(home, kMinute).is_ok());
+        REQUIRE(line.wait_until_up(away, kMinute).is_ok());
+        REQUIRE(mirror::pair_sites(line, 77, kSecond).is_ok());
+        mirror::Rounds rounds(line, 1, "host");
+        while (b_.state().common.snapshot() == 0) rounds.make_one();
+        const Nanos end = b_.cluster.now() + kMinute;
+        const Json locked = {{"path", "/d"}, {"name", "safe"}, {"lock", "1m"}};
+        REQUIRE(b_.cluster.admin({"POST", "/snapshots/locked", locked}).is_ok());
+        REQUIRE(a_.user.rmdir(kRootInode, "d").is_ok());
+        while (b_.cluster.leading().state().resolve(kRootInode, "d")) {
+            REQUIRE(b_.cluster.now() < end + 5 * kMinute);
+            rounds.make_one();
+        }
+        CHECK(b_.cluster.now() >= end);
+        CHECK(b_.cluster.leading().state().check_invariants().empty());
+    }
+
     std::map<std::string, int> seen;
 
 private:
@@ -189,6 +212,10 @@ private:
 };
 
 }  // namespace
+
+TEST_CASE("a mirror waits for the lock of a snapshot whose directory the primary has removed") {
+    Sites(1).remove_directory_with_lock();
+}
 
 TEST_CASE("two sites: the follower shows one moment, and a planned change loses nothing") {
     const auto given = [](const char* name, uint64_t usual) -> uint64_t {

@@ -102,7 +102,7 @@ TEST_CASE_FIXTURE(ChargedCluster, "charges: an unlinked file counts, even withou
     REQUIRE(anna.rmdir(home, "d").is_ok());
     CHECK(write(a, 4, 4) == Errc::ok);
     CHECK(write(a, 8, 4) == Errc::dquot);
-    CHECK(anna.truncate(a.attr.ino, 12 * kUnit, a.handle).code() == Errc::dquot);
+    CHECK(anna.punch(a.handle, 0, 0, 12 * kUnit).code() == Errc::dquot);
     CHECK(write(b, 0, 4) == Errc::dquot);
     CHECK(state().sums_below(home).bytes == 0);
     CHECK(state().check_invariants().empty());
@@ -228,7 +228,7 @@ TEST_CASE_FIXTURE(HeldFile, "dormant holders: the charge ends, and resumes at a 
     CHECK(reported()[evict] == "web1:/mnt does not respond, and holds 512.0 KiB in 1 deleted file");
     reader.join_again();
     CHECK(*reader.read(file.handle, 0, 8 * kUnit) == pattern(1, 8 * kUnit));
-    CHECK(reader.truncate(file.attr.ino, 11 * kUnit, file.handle).code() == Errc::dquot);
+    CHECK(reader.write(file.handle, 8 * kUnit, pattern(2, 3 * kUnit)).code() == Errc::dquot);
     CHECK(units_after(3 * kSecond) == 16);
     REQUIRE(reader.close(file.handle).is_ok());
     CHECK(is_freed(file));
@@ -283,6 +283,21 @@ TEST_CASE_FIXTURE(HeldInFormat3, "dormant holders: the charge lasts until format
     simulated_release().newest_format = kNewestFormat;
     REQUIRE(cluster.admin({"POST", "/upgrade/finish"}).is_ok());
     CHECK(units_after(5 * kSecond) == 0);
+}
+
+TEST_CASE_FIXTURE(HeldInFormat3, "holes: they count until format 4, also for an open writer") {
+    limit();
+    const Opened sparse = *anna.create_in(home, "sparse");
+    CHECK(anna.truncate(sparse.attr.ino, 11 * kUnit, sparse.handle).code() == Errc::dquot);
+    CHECK(write(sparse, 7, 1) == Errc::ok);
+    CHECK(used() == 8 * kUnit);
+    simulated_release().newest_format = kNewestFormat;
+    REQUIRE(cluster.admin({"POST", "/upgrade/finish"}).is_ok());
+    CHECK(units_after(5 * kSecond) == 1);
+    CHECK(write(sparse, 1'000, 8) == Errc::ok);
+    CHECK(write(sparse, 0, 2) == Errc::dquot);
+    CHECK(write(sparse, 0, 1) == Errc::ok);
+    CHECK(used() == 10 * kUnit);
 }
 
 TEST_CASE_FIXTURE(HeldFile, "dormant holders: more files than one command or report covers") {

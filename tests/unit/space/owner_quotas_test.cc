@@ -73,6 +73,48 @@ TEST_CASE_FIXTURE(OwnedCluster, "owner quota: one mount passes neither a user's 
     CHECK(append(anna, early, 9) == 0);
 }
 
+TEST_CASE_FIXTURE(OwnedCluster,
+                  "default quota: it binds each owner that lacks a limit, except root") {
+    const Opened early = *anna.create_in(kRootInode, "early");
+    REQUIRE(append(anna, early, 3) == 3);
+    ask("PUT",
+        "/owner-quotas",
+        {{"uid", "default"}, {"limit_bytes", "320K"}, {"limit_inodes", "2"}});
+    CHECK(append(anna, early, 9) == 2);
+    CHECK(warnings() == "the quota of user 1000 is full: 320.0 KiB of 320.0 KiB used\n");
+    CHECK(append(root, *root.create_in(kRootInode, "root's"), 9) == 9);
+    limit("uid", 1000, "limit_bytes", "1M");
+    CHECK(append(anna, early, 2) == 2);
+    CHECK(anna.file(kRootInode, "second").is_ok());
+    CHECK(anna.file(kRootInode, "third").code() == Errc::dquot);
+    CHECK(quota("uid", 1000)["default"].flag());
+    ask("DELETE", "/owner-quotas", {{"uid", 1000}});
+    CHECK(append(anna, early, 9) == 0);
+    anna.caller.uid = 1001;
+    CHECK(append(anna, *anna.create_in(kRootInode, "another user"), 9) == 5);
+    CHECK(cluster.admin({"PUT", "/owner-quotas", {{"gid", "default"}, {"limit_bytes", "1K:2K"}}})
+              .status == 400);
+    ask("DELETE", "/owner-quotas", {{"uid", "default"}});
+    CHECK(append(anna, early, 9) == 9);
+    CHECK(cluster.leading().state().check_invariants().empty());
+}
+
+TEST_CASE_FIXTURE(OwnedCluster,
+                  "owner quota: statfs shows the caller the limit with the least room") {
+    const auto room = [](Namer& mount) {
+        const StatFs shown = *mount.wait<StatFs>(
+            [&](auto done) { mount.vfs->statfs(mount.caller, kRootInode, done); });
+        return std::pair(shown.total_bytes / kStep, shown.free_bytes / kStep);
+    };
+    limit("uid", 1000, "limit_bytes", "640K");
+    REQUIRE(anna.file(kRootInode, "f", 2 * kStep).is_ok());
+    REQUIRE(anna.sync_all().is_ok());
+    CHECK(room(anna) == std::pair<uint64_t, uint64_t>(10, 8));
+    ask("PUT", "/owner-quotas", {{"gid", "default"}, {"limit_bytes", "320K"}});
+    CHECK(room(anna) == std::pair<uint64_t, uint64_t>(5, 3));
+    CHECK(room(root).second > 1'000);
+}
+
 TEST_CASE_FIXTURE(OwnedCluster, "owner quota: an open file that changes hands changes its quota") {
     limit("gid", 60, "limit_bytes", "256K");
     const Opened file = *anna.create_in(kRootInode, "f");
@@ -135,6 +177,9 @@ TEST_CASE_FIXTURE(OwnedCluster, "owner quota: a claim to save data counts only i
     anna.caller.recovers = true;
     CHECK(anna.file(kRootInode, "more").code() == Errc::dquot);
     CHECK(anna.mkdir(kRootInode, "lost+found-7").code() == Errc::dquot);
+    cluster.traffic.rewrite = [](wire::MutationT& mutation) {  // so that the length needs room
+        if (auto* op = mutation.op.AsSetAttr()) op->sparse = false;
+    };
     CHECK(anna.truncate(file, 2 * kStep).code() == Errc::dquot);
     const Result<Attr> own = anna.mkdir(kRootInode, "lost+found-1000");
     REQUIRE(own.is_ok());

@@ -150,6 +150,30 @@ TEST_CASE("owners: a refused setting stores nothing") {
     CHECK(fs.sm->accounting() == Accounting::off);
 }
 
+TEST_CASE("holes: their count takes steps, and is exact whatever changes meanwhile") {
+    Owners fs(3);
+    const uint64_t bulk = fs.dir(kRoot, "bulk");
+    std::vector<uint64_t> files;
+    for (uint32_t i = 0; i < 200; ++i) {
+        files.push_back(fs.file(bulk, std::to_string(i)));
+        fs.truncate(files.back(), kChunkSize);
+    }
+    fs.limit(kAnna, "bytes", "1T");
+    for (int i = 0; i < 200; ++i) fs.change_as_anybody();
+    fs.clean_all();
+    CHECK(fs.sm->sums_below(InodeId{bulk}).stored() == 200 * kChunkSize);
+    REQUIRE(fs.command(record::Format{4}.save()).errc == 0);
+    uint64_t steps = 0;
+    for (; !fs.sm->has_counted_holes(); ++steps) {
+        for (size_t i = steps; i < files.size(); i += 20) fs.truncate(files[i], 2 * kChunkSize);
+        for (int i = 0; i < 100; ++i) fs.change_as_anybody();
+        fs.check();
+        fs.cleanup();
+    }
+    CHECK(steps >= 3);
+    CHECK(fs.sm->sums_below(InodeId{bulk}).stored() == 0);
+}
+
 TEST_CASE("owners: the count takes bounded steps, and is exact whatever changes meanwhile") {
     Owners fs;
     const uint64_t bulk = fs.dir(kRoot, "bulk");

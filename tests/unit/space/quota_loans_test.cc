@@ -156,8 +156,9 @@ TEST_CASE_FIXTURE(LendingCluster, "quota loans: logged files stay within a limit
     REQUIRE(a.file(dir, "new", 10'000).is_ok());
     REQUIRE(a.sync_all().is_ok());  // it is charged, and not released yet
     REQUIRE(a.unlink(dir, "new").is_ok());
-    CHECK(a.truncate(first, 10'000).is_ok());
-    CHECK(a.truncate(first, 10'001).code() == Errc::dquot);
+    const HandleId handle = a.open(first)->handle;
+    CHECK(a.punch(handle, 0, 0, 10'000).is_ok());
+    CHECK(a.punch(handle, 0, 0, 10'001).code() == Errc::dquot);
     CHECK(used().bytes == 100'000);
 }
 
