@@ -46,25 +46,12 @@ Result<std::string> ApiRequest::choice(std::string_view key,
 }
 
 bool ApiRequest::is_about_one_volume() const {
-    for (const char* whole : {"/cluster/status",
-                              "/raft/status",
-                              "/raft/compact",
-                              "/raft/recover",
-                              "/raft/adopt",
-                              "/file",
-                              "/dirstat",
-                              "/dirstat/largest",
-                              "/activity",
-                              "/policy",
-                              "/quotas",
-                              "/locks",
-                              "/optimize",
-                              "/gc/unknown",
-                              "/backup/newer",
-                              "/synceronly",
-                              "/backup",
-                              "/stats",
-                              "/stats/slow-requests"}) {
+    for (const char* whole :
+         {"/cluster/status", "/raft/status", "/raft/compact", "/raft/recover",
+          "/raft/adopt",     "/file",        "/dirstat",      "/dirstat/largest",
+          "/activity",       "/policy",      "/policies",     "/quotas",
+          "/locks",          "/optimize",    "/gc/unknown",   "/backup/newer",
+          "/synceronly",     "/backup",      "/stats",        "/stats/slow-requests"}) {
         if (path == whole) return true;
     }
     for (const char* start : {"/sessions",

@@ -39,12 +39,13 @@ AskLeader list_chunks, show_chunk, repair_chunk, show_file;
 // trees.cc: sums, rules and snapshots
 AskLeader show_sums, show_or_set_policy, list_quotas, set_quota, show_or_set_trash_time,
     list_snapshots, make_snapshot, remove_snapshot, rename_snapshot;
+AskLeader list_policies, list_trash_times, make_locked_snapshot, lock_snapshot;
 AskLeader list_owner_quotas, set_owner_quota, start_owner_count;
 // snapshot_routes.cc: schedules and rollback
 AskLeader list_snapshot_schedules, set_snapshot_schedule, end_snapshot_schedule, start_rollback,
     show_or_cancel_rollback;
-// largest_directories.cc, snapshot_diff.cc: scans of a tree
-AskLeader find_largest, compare_snapshots;
+// largest_directories.cc, snapshot_diff.cc, file_versions.cc: scans of a tree
+AskLeader find_largest, compare_snapshots, list_versions;
 // activity.cc: the sources of load; user_requests.cc: users without a key
 AskLeader list_activity, answer_user;
 // job_routes.cc: rm -r, chown -R and clone -r
@@ -184,6 +185,7 @@ inline constexpr Route kRoutes[] = {
 
     {"GET /dirstat path", Right::view, show_sums},
     {"GET /dirstat/largest path by count depth after", Right::admin, find_largest},
+    {"GET /policies limit after", Right::view, list_policies},
     {"GET /policy path", Right::view, show_or_set_policy},
     {"PUT /policy path policy", Right::admin, show_or_set_policy},
     {"DELETE /policy path", Right::admin, show_or_set_policy},
@@ -196,11 +198,14 @@ inline constexpr Route kRoutes[] = {
     {"POST /owner-quotas/count", Right::admin, start_owner_count},
     {"GET /snapshots path inherited limit after", Right::view, list_snapshots},
     {"POST /snapshots path name", Right::operate, make_snapshot},
+    {"POST /snapshots/locked path name lock anyway", Right::admin, make_locked_snapshot},
+    {"POST /snapshots/lock path name lock anyway", Right::admin, lock_snapshot},
+    {"GET /snapshots/versions path after", Right::view, list_versions},
     {"DELETE /snapshots path name", Right::admin, remove_snapshot},
     {"POST /snapshots/rename path name to", Right::operate, rename_snapshot},
     {"GET /snapshots/diff path from to limit after", Right::admin, compare_snapshots},
     {"GET /snapshots/schedules path limit after", Right::view, list_snapshot_schedules},
-    {"PUT /snapshots/schedules path every keep", Right::admin, set_snapshot_schedule},
+    {"PUT /snapshots/schedules path every keep lock anyway", Right::admin, set_snapshot_schedule},
     {"DELETE /snapshots/schedules path inode every", Right::admin, end_snapshot_schedule},
     {"GET /snapshots/rollback", Right::view, show_or_cancel_rollback},
     {"POST /snapshots/rollback path name", Right::admin, start_rollback},
@@ -209,7 +214,8 @@ inline constexpr Route kRoutes[] = {
     {"DELETE /jobs/*", Right::admin, cancel_job},
     {"GET /trash path limit after", Right::view, list_trash},
     {"DELETE /trash path after", Right::admin, purge_trash},
-    {"POST /trash/restore path to since after prepare", Right::admin, restore_trash},
+    {"POST /trash/restore path inode to since after prepare", Right::admin, restore_trash},
+    {"GET /trash/times limit after", Right::view, list_trash_times},
     {"GET /trash/time path", Right::view, show_or_set_trash_time},
     {"PUT /trash/time path keep", Right::admin, show_or_set_trash_time},
 

@@ -54,7 +54,13 @@ Json quota_json(Leader& leader, InodeId account, Json subject) {
 
 Json owner_quota_json(Leader& leader, InodeId account) {
     const Owner owner = Owner::of(account);
-    Json quota = quota_json(leader, account, {{"kind", owner.kind_text()}, {"id", owner.id}});
+    const bool is_default = is_default_account(account);
+    Json quota =
+        quota_json(leader,
+                   account,
+                   {{"kind", owner.kind_text()}, {"id", is_default ? Json() : Json(owner.id)}});
+    quota.set("default",
+              is_default || leader.state.quota_status(account, leader.cluster_time()).has_default);
     if (leader.state.accounting() == Accounting::counting) quota.set("state", "counting");
     return quota;
 }

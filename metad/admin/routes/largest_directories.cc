@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // GET /dirstat/largest. Every directory has the sums of its tree, and none is larger than its
-// parent. So a best-first search lists only the directories that it reports.
+// parent. So a best-first search lists only the directories that it reports. A user is
+// shown only the directories that the user may list.
 #include <sys/stat.h>
 
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/tree_scan.h"
+#include "metad/admin/routes/user_scope.h"
 #include "metad/jobs/base/paths.h"
 #include "metad/jobs/base/tree_view.h"
 
@@ -14,10 +16,25 @@ namespace {
 constexpr uint64_t kLargestCountMax = 300;  // the cursor holds as many candidates
 constexpr int kLargestPagesPerStep = 8;
 
+uint64_t measure_of(const Sums& sums, std::string_view by) {
+    if (by == "inodes" || by == "files") return sums.inodes();
+    return by == "bytes" || by == "size" ? sums.bytes : sums.stored();
+}
+
 class LargestSearch {
 public:
-    LargestSearch(StateMachine& state, InodeId top, uint64_t count, uint64_t depth, bool by_inodes)
-        : state_(state), depth_max_(depth), by_inodes_(by_inodes), wanted_(count), listed_{top} {}
+    LargestSearch(StateMachine& state,
+                  UserScope scope,
+                  InodeId top,
+                  uint64_t count,
+                  uint64_t depth,
+                  std::string by)
+        : state_(state),
+          scope_(std::move(scope)),
+          depth_max_(depth),
+          by_(std::move(by)),
+          wanted_(count),
+          listed_{top} {}
 
     Status resume(const std::vector<uint64_t>& cursor) {
         constexpr size_t kHead = 4;
@@ -27,9 +44,17 @@ public:
             return bad_cursor();
         wanted_ = cursor[0];
         cookie_ = cursor[1];
+        // A directory may have been moved out meanwhile, and a client can send any cursor.
+        std::map<InodeId, bool> known;
+        const auto is_inside = [&, top = listed_.dir](InodeId dir) {
+            return state_.is_below(dir, top, &known) &&
+                   scope_.may(state_, dir, kMayRead | kMayExecute);
+        };
         listed_ = {InodeId{cursor[2]}, cursor[3]};
-        for (size_t i = kHead; i < cursor.size(); i += 2)
-            offer({InodeId{cursor[i]}, cursor[i + 1]});
+        if (listed_.dir && !is_inside(listed_.dir)) listed_ = {};
+        for (size_t i = kHead; i < cursor.size(); i += 2) {
+            if (is_inside(InodeId{cursor[i]})) offer({InodeId{cursor[i]}, cursor[i + 1]});
+        }
         return {};
     }
 
@@ -59,8 +84,8 @@ private:
     bool has_ended() const { return wanted_ == 0 || (!listed_.dir && candidates_.empty()); }
 
     void offer(const Candidate& one) {
-        const Sums sums = state_.sums_below(one.dir);
-        candidates_.emplace(by_inodes_ ? sums.inodes() : sums.bytes, one);
+        if (!scope_.may(state_, one.dir, kMayRead | kMayExecute)) return;
+        candidates_.emplace(measure_of(state_.sums_below(one.dir), by_), one);
         if (candidates_.size() > wanted_) candidates_.erase(std::prev(candidates_.end()));
     }
 
@@ -86,10 +111,9 @@ private:
     void report_largest() {
         const Candidate best = candidates_.extract(candidates_.begin()).mapped();
         if (!state_.place_of(best.dir)) return;  // it was removed meanwhile
-        const Sums sums = state_.sums_below(best.dir);
-        const std::string path = Paths(state_).called(best.dir);
-        items_.push_back(
-            {{"path", path}, {"files", sums.files}, {"dirs", sums.dirs}, {"bytes", sums.bytes}});
+        std::string path = Paths(state_, Paths::kUsualRows, scope_.root).called(best.dir);
+        if (path.starts_with('/')) path.insert(0, scope_.shown_root);
+        items_.push_back(sums_json(path, state_.sums_below(best.dir)));
         path_bytes_ += path.size();
         --wanted_;
         cookie_ = 0;
@@ -97,8 +121,9 @@ private:
     }
 
     StateMachine& state_;
+    const UserScope scope_;
     const uint64_t depth_max_;
-    const bool by_inodes_;
+    const std::string by_;
     uint64_t wanted_;
     Candidate listed_;  // its subdirectories after `cookie_` are not candidates yet
     uint64_t cookie_ = 0;
@@ -109,17 +134,25 @@ private:
 
 }  // namespace
 
-void find_largest(Office& at, const ApiRequest& given, const ApiDone& done) {
+void find_largest(Office& at, const ApiRequest& request, const ApiDone& done) {
+    find_largest_in(at, {}, request, done);
+}
+
+void find_largest_in(Office& at,
+                     const UserScope& scope,
+                     const ApiRequest& given,
+                     const ApiDone& done) {
     LFS_OR_ANSWER(const uint64_t count, given.number("count", 20, 1, kLargestCountMax));
     LFS_OR_ANSWER(const uint64_t depth, given.number("depth", UINT32_MAX, 1, UINT32_MAX));
-    LFS_OR_ANSWER(const std::string by, given.choice("by", {"bytes", "size", "inodes", "files"}));
+    LFS_OR_ANSWER(const std::string by,
+                  given.choice("by", {"stored", "bytes", "size", "inodes", "files"}));
     LFS_OR_ANSWER(const std::vector<uint64_t> cursor, cursor_in(given));
     ApiRequest request = given;
     if (request.arguments["path"].is_null()) request.arguments.set("path", "/");
     // As for dirstat, committed sizes count: a full cluster could not flush.
-    with_scanned_directory(at, request, false, done, [=, &at](InodeId top, const std::string&) {
-        const auto search = std::make_shared<LargestSearch>(
-            at.leader.state, top, count, depth, by == "inodes" || by == "files");
+    with_directory_in(at, scope, request, done, [=, &at](InodeId top, const std::string&) {
+        const auto search =
+            std::make_shared<LargestSearch>(at.leader.state, scope, top, count, depth, by);
         if (const Status read = search->resume(cursor); !read.is_ok()) return done(api_error(read));
         scan_in_steps(
             at.leader,

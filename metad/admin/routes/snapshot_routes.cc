@@ -108,13 +108,24 @@ void list_snapshot_schedules(Office& at, const ApiRequest& request, const ApiDon
 void set_snapshot_schedule(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const Nanos every, snapshot_interval(request));
     LFS_OR_ANSWER(const uint64_t keep, snapshots_to_keep(request, every));
+    const bool keeps_lock = request.arguments["lock"].is_null();
+    LFS_OR_ANSWER(const Nanos lock,
+                  keeps_lock ? Result<Nanos>(Nanos{0}) : lock_time_in(at.leader, request, 0));
+    if (static_cast<uint64_t>(lock / every) > SnapshotSchedule::kKeepMax) {
+        return done(api_error(
+            Status(Errc::inval,
+                   fmt::format("this lock would keep {} snapshots, and a schedule can keep {}",
+                               lock / every,
+                               SnapshotSchedule::kKeepMax))));
+    }
     with_path(at, request, done, [=, &at](InodeId dir, const std::string& path) {
         if (refuses_snapshot_order(at, dir, path, done)) return;
-        SnapshotSchedule schedule{dir, every, keep, at.leader.state.applied().value};
+        SnapshotSchedule schedule{dir, every, keep, at.leader.state.applied().value, lock};
         size_t others = 0;
         for (const SnapshotSchedule& old : at.jobs.schedules.all()) {
             if (old.dir == dir && old.every == every) {
                 schedule.after = old.after;
+                if (keeps_lock) schedule.lock = old.lock;
             } else {
                 ++others;
             }

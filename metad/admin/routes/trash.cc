@@ -356,6 +356,106 @@ Result<std::optional<Place>> new_place(StateMachine& state,
     return std::optional(Place{dir, name});
 }
 
+// The newest entry of the inode at or below the path, and the removed directories above it.
+std::vector<Step> way_to_version(StateMachine& state,
+                                 const UserScope& scope,
+                                 const std::vector<std::string>& names,
+                                 InodeId ino) {
+    std::vector<InodeId> named = inodes_on(way_to(state, scope, names));
+    named.push_back(scope.root);
+    TrashFilter filter(state, scope, named);
+    OldPaths paths(state, scope);
+    std::vector<Step> way;
+    for (const TrashRow& entry : state.trash_entries_of(ino)) {
+        if (way.empty() && filter.shows(entry) && paths.is_at_or_below(entry, scope.path(names)))
+            way.push_back({ino, entry});
+    }
+    while (!way.empty() && way.size() < kMaxPathBytes) {
+        const InodeId dir = way.back().entry->parent;
+        const std::vector<TrashRow> removals = state.trash_entries_of(dir);
+        if (removals.empty()) break;
+        way.push_back({dir, removals.front()});
+    }
+    std::ranges::reverse(way);
+    return way;
+}
+
+// The version that `trash list` shows with this inode number, whatever was removed there since.
+void restore_version(Work& work,
+                     const ApiRequest& request,
+                     const std::vector<std::string>& names,
+                     InodeId ino) {
+    StateMachine& state = work.at.leader.state;
+    const UserScope& scope = work.scope;
+    const ApiDone& done = work.done;
+    work.path = scope.path(names);
+    if (std::map<InodeId, bool> known;
+        work.cursor != kNewest && scope.owns(state, ino) && state.is_below(ino, scope.root, &known))
+        return work.restore_way({{ino, {}}}, std::nullopt);
+    const std::vector<Step> way = way_to_version(state, scope, names, ino);
+    if (way.empty()) {
+        return done(
+            api_error(404,
+                      "not_found",
+                      fmt::format("the trash has no inode {} at or below {}", ino.value, work.path),
+                      "lumeofs trash list"));
+    }
+    LFS_OR_ANSWER(const std::optional<Place> to, new_place(state, scope, request));
+    OldPaths paths(state, scope);
+    work.path = paths.of(*way.back().entry);
+    const TrashRow& first = *way.front().entry;
+    const bool has_directory = state.inode(first.parent).value_or(wire::AttrT()).nlink != 0;
+    if (to || (has_directory && !state.resolve(first.parent, first.name)))
+        return work.restore_way(way, to);
+    done(api_error(409,
+                   "conflict",
+                   has_directory ? paths.of(first) + " exists"
+                                 : "the directory of " + work.path + " was purged",
+                   fmt::format("lumeofs trash restore {} --inode {} --to NEW_PATH",
+                               shell_word(scope.path(names)),
+                               ino.value)));
+}
+
+// The last removal at or below the path.
+void restore_latest(const std::shared_ptr<Work>& work, const ApiRequest& given, bool is_repeat) {
+    Office& at = work->at;
+    const UserScope& scope = work->scope;
+    const ApiDone& done = work->done;
+    ApiRequest request = given;
+    if (work->cursor != kNewest && !given.arguments["to"].is_null())
+        request.arguments.set("path", given.arguments["to"]).set("to", Json());
+    with_way(at, scope, request, done, [=, &at](const std::vector<std::string>& names) {
+        StateMachine& state = at.leader.state;
+        LFS_OR_ANSWER(const std::optional<Place> to, new_place(state, scope, request));
+        std::vector<Step> way = way_to(state, scope, names);
+        work->path = scope.path(names);
+        // Its name is in use again, or a rename has replaced it.
+        const auto older = names.empty() || way.back().entry
+                               ? std::nullopt
+                               : scope.last_trashed(state, way[way.size() - 2].ino, names.back());
+        if (older && to) way.back() = {older->ino, older};
+        if (const auto& found = way.back().entry;
+            found && work->first_entry != 0 && found->entry != work->first_entry) {
+            if (is_repeat) return work->answer(true);
+            return done(api_error(409,
+                                  "conflict",
+                                  work->path + " was deleted or purged during the restore",
+                                  "lumeofs trash list"));
+        }
+        const bool is_file = !S_ISDIR(state.any_inode(way.back().ino).value_or(wire::AttrT()).mode);
+        const ApiAnswer in_use = api_error(
+            409,
+            "conflict",
+            work->path + " exists, and " +
+                (older ? "an earlier one is in the trash" : "none of that name is in the trash"),
+            older ? fmt::format("lumeofs trash restore {0} --to {0}.old", shell_word(work->path))
+                  : "");
+        if (older && !to) work->otherwise = in_use;
+        way.back().entry || is_repeat || (!to && !is_file) ? work->restore_way(way, to)
+                                                           : done(in_use);
+    });
+}
+
 }  // namespace
 
 void list_trash(Office& at, const ApiRequest& request, const ApiDone& done) {
@@ -391,6 +491,7 @@ void list_trash_in(Office& at,
             items.push_back({{"inode", entry->ino.value},
                              {"path", paths.of(*entry) + (S_ISDIR(attr.mode) ? "/" : "")},
                              {"size", attr.size},
+                             {"modified_at", date_text(FileTime(attr.mtime).ns())},
                              {"uid", scope.user ? Json() : Json(attr.uid)},
                              {"removed_at", date_text(static_cast<Nanos>(entry->entry))},
                              {"until_at", date_text(entry->until)}});
@@ -419,39 +520,11 @@ void restore_trash_in(Office& at,
         work->count = 1;
         work->cursor = work->last = work->first_entry;
     }
-    ApiRequest request = given;
-    if (work->cursor != kNewest && !given.arguments["to"].is_null())
-        request.arguments.set("path", given.arguments["to"]).set("to", Json());
-    with_way(at, scope, request, done, [=, &at](const std::vector<std::string>& names) {
-        StateMachine& state = at.leader.state;
-        LFS_OR_ANSWER(const std::optional<Place> to, new_place(state, scope, request));
-        std::vector<Step> way = way_to(state, scope, names);
-        work->path = scope.path(names);
-        // Its name is in use again, or a rename has replaced it.
-        const auto older = names.empty() || way.back().entry
-                               ? std::nullopt
-                               : scope.last_trashed(state, way[way.size() - 2].ino, names.back());
-        if (older && to) way.back() = {older->ino, older};
-        if (const auto& found = way.back().entry;
-            found && work->first_entry != 0 && found->entry != work->first_entry) {
-            if (is_repeat) return work->answer(true);
-            return done(api_error(409,
-                                  "conflict",
-                                  work->path + " was deleted or purged during the restore",
-                                  "lumeofs trash list"));
-        }
-        const bool is_file = !S_ISDIR(state.any_inode(way.back().ino).value_or(wire::AttrT()).mode);
-        const ApiAnswer in_use = api_error(
-            409,
-            "conflict",
-            work->path + " exists, and " +
-                (older ? "an earlier one is in the trash" : "none of that name is in the trash"),
-            older ? fmt::format("lumeofs trash restore {0} --to {0}.old", shell_word(work->path))
-                  : "");
-        if (older && !to) work->otherwise = in_use;
-        way.back().entry || is_repeat || (!to && !is_file) ? work->restore_way(way, to)
-                                                           : done(in_use);
-    });
+    if (given.arguments["inode"].is_null()) return restore_latest(work, given, is_repeat);
+    LFS_OR_ANSWER(const uint64_t ino, given.number("inode", 0, 1, INT64_MAX));
+    LFS_OR_ANSWER(const auto names, names_in(given, "path"));
+    after_logs(
+        at, names, [=] { restore_version(*work, given, names, InodeId{ino}); }, scope.root);
 }
 
 void purge_trash(Office& at, const ApiRequest& request, const ApiDone& done) {

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/admin/routes/tree_orders.h"
 
+#include "common/base/quantities.h"
+#include "common/base/words.h"
 #include "metad/jobs/base/paths.h"
+#include "metad/namespace/records/upkeep.h"
 
 namespace lumeofs::metad {
 
@@ -50,6 +53,35 @@ void with_path(Office& at, const ApiRequest& request, const ApiDone& done, const
             then(ino, path_text(names));
         },
         request.root);
+}
+
+Json sums_json(const std::string& path, const Sums& sums) {
+    return {{"path", path},
+            {"files", sums.files},
+            {"dirs", sums.dirs},
+            {"bytes", sums.bytes},
+            {"allocated_bytes", sums.stored()}};
+}
+
+Result<Nanos> lock_time_in(const Leader& leader, const ApiRequest& request, Nanos least) {
+    constexpr Nanos kUsualMax = 90 * kDay, kMax = 36'500 * kDay;
+    const std::string text = request.arguments["lock"].text();
+    const Result<Nanos> span = parse_duration(text);
+    if (!span || *span < least || *span > kMax) {
+        return Status(Errc::inval,
+                      fmt::format("lock must be a time from 1s to 36500d, such as 30d, not '{}'",
+                                  text.substr(0, kMaxNameBytes)));
+    }
+    if (*span != 0 && !leader.format().has(Feature::snapshot_locks))
+        return Status(Errc::conflict,
+                      "locked snapshots need cluster format 4: run `lumeofs upgrade finish`");
+    const auto lagging = record::TrashTime::load(leader.records());
+    const Nanos lag = lagging ? std::max<Nanos>(leader.state.last_now_ns() - lagging->time, 0) : 0;
+    if (*span == 0 || *span + lag <= kUsualMax || request.arguments["anyway"].flag()) return *span;
+    return Status(Errc::conflict,
+                  fmt::format("nobody can delete a locked snapshot, or free its space, for these "
+                              "{}. To lock for more than 90 days, add --anyway",
+                              time_text(*span + lag)));
 }
 
 ApiAnswer refusal(const wire::MetaReplyT& reply, const std::string& what) {

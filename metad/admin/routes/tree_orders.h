@@ -27,6 +27,9 @@ void carry_out(Office& at, Op op, const NamespaceService::OwnDone& then) {
     any.Set(std::move(op));
     at.parts.names.carry_out(std::move(any), then);
 }
+Json sums_json(const std::string& path, const Sums& sums);
+// The argument `lock`. A long one also needs `anyway`, as nobody can shorten it.
+Result<Nanos> lock_time_in(const Leader& leader, const ApiRequest& request, Nanos least);
 // The error of a reply, about `what`.
 ApiAnswer refusal(const wire::MetaReplyT& reply, const std::string& what);
 

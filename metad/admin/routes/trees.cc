@@ -9,8 +9,10 @@
 #include "metad/admin/health/storage_classes.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/tree_orders.h"
+#include "metad/admin/routes/user_scope.h"
 #include "metad/jobs/base/paths.h"
 #include "metad/jobs/base/tree_view.h"
+#include "metad/namespace/records/snapshot_lock.h"
 #include "metad/service/repair/planner.h"
 
 namespace lumeofs::metad {
@@ -52,8 +54,18 @@ void set_rules(Office& at,
     carry_out(at, op, changed);
 }
 
-bool is_directory(Office& at, InodeId ino) {
-    return S_ISDIR(at.leader.state.inode(ino).value_or(wire::AttrT()).mode);
+// Such a policy is accepted, since more servers may be about to join.
+std::string policy_remark(const Leader& leader, const Policy& policy) {
+    const auto servers = static_cast<uint64_t>(std::ranges::count_if(
+        leader.nodes, [&leader](const auto& node) { return !leader.is_removed(node.first); }));
+    if (!policy.is_coded() || policy.k + policy.m <= servers) return "";
+    return fmt::format(
+        "ec:{}+{} needs {} chunk servers, and the cluster has {}: the data stays replicated until "
+        "more join",
+        policy.k,
+        policy.m,
+        policy.k + policy.m,
+        servers);
 }
 
 Json policy_json(Office& at, InodeId ino, const std::string& path) {
@@ -76,6 +88,7 @@ Json policy_json(Office& at, InodeId ino, const std::string& path) {
             {"policy", policy.text()},
             {"inherited", !at.leader.state.rule(ino).policy},
             {"cold_seconds", policy.has_cold_stage() ? Json(policy.cold / kSecond) : Json()},
+            {"remark", Json::unless_empty(policy_remark(at.leader, policy))},
             {"waiting", waiting}};
 }
 
@@ -91,12 +104,16 @@ Result<Settings> quota_settings(const ApiRequest& request, std::string_view pref
     return Status(Errc::inval, "give a byte limit, an inode limit or a grace period");
 }
 
-// The accounts of the arguments `uid` and `gid`.
+// The accounts of the arguments `uid` and `gid`, each a number or "default".
 Result<std::vector<InodeId>> named_owners(const ApiRequest& request) {
     std::vector<InodeId> accounts;
     for (const Owner::Kind kind : {Owner::Kind::user, Owner::Kind::group}) {
         const char* key = kind == Owner::Kind::user ? "uid" : "gid";
         if (request.arguments[key].is_null()) continue;
+        if (request.arguments[key].text() == "default") {
+            accounts.push_back(default_account(kind));
+            continue;
+        }
         LFS_ASSIGN(const uint64_t id, request.number(key, 0, 0, UINT32_MAX - 1));
         accounts.push_back(Owner{kind, static_cast<uint32_t>(id)}.account());
     }
@@ -110,11 +127,13 @@ ApiAnswer owners_need_format() {
                      "lumeofs upgrade finish");
 }
 
-Json snapshot_json(const SnapshotRow& row, const std::string& path) {
+Json snapshot_json(Leader& leader, const SnapshotRow& row, const std::string& path) {
+    const Nanos locked_until = leader.state.locked_until(row.id, leader.cluster_time());
     return {{"id", row.id},
             {"name", row.name},
             {"path", path},
             {"created_at", date_text(row.created)},
+            {"locked_until_at", locked_until == 0 ? Json() : Json(date_text(locked_until))},
             {"files", row.sums.files},
             {"dirs", row.sums.dirs},
             {"bytes", row.sums.bytes},
@@ -125,6 +144,20 @@ Json snapshot_json(const SnapshotRow& row, const std::string& path) {
 constexpr uint32_t kRowsForPaths = 20'000;
 void for_all_or_one(Office& at, const ApiRequest& request, const ApiDone& done, const Found& then) {
     request.arguments["path"].is_null() ? then({}, "") : with_path(at, request, done, then);
+}
+
+// One page of the inodes with a rule of one kind. Those in the trash are left out.
+ApiAnswer rule_list(Office& at,
+                    const std::vector<RuleRow>& rules,
+                    uint64_t limit,
+                    const std::function<Json(const RuleRow&)>& fields) {
+    Paths paths(at.leader.state, kRowsForPaths);
+    std::vector<Json> items;
+    for (const RuleRow& rule : rules) {
+        if (at.leader.state.inode(rule.ino).value_or(wire::AttrT()).nlink != 0)
+            items.push_back(Json{{"path", paths.called(rule.ino)}}.merge(fields(rule)));
+    }
+    return api_list(items, rules.size() == limit ? rules.back().ino.value : 0);
 }
 
 // The stored `holds` includes data that a rollback has brought back. It is subtracted in small
@@ -157,19 +190,20 @@ struct SnapshotListing : std::enable_shared_from_this<SnapshotListing> {
 };
 
 // Adds one page of those in the directory's .snap that belong to directories above it, with their
-// names there. Returns the start of the next page, or 0.
+// names there. For a file, those of its directory that have it. Returns the next page, or 0.
 uint64_t find_inherited(StateMachine& state,
-                        InodeId dir,
+                        InodeId ino,
                         uint64_t after,
                         uint64_t limit,
                         std::vector<SnapshotRow>* rows,
                         std::vector<std::string>* entries) {
-    const wire::MetaReplyT page = TreeView(state, wire::kSnapshotsView).page(dir, after);
+    const wire::MetaReplyT page =
+        TreeView(state, wire::kSnapshotsView).page(state.directory_of(ino), after);
     for (const auto& entry : page.entries) {
         if (rows->size() == limit) return after;
         after = entry->cookie;
         for (const SnapshotRow& row : state.snapshots(entry->view - 1, 1)) {
-            if (row.root == dir) continue;
+            if (row.root == ino || !TreeView(state, row.id).attr(ino)) continue;
             rows->push_back(row);
             entries->push_back(entry->name);
         }
@@ -196,7 +230,7 @@ void change_snapshot(
                 return done(refusal(reply, to.is_null() ? what : what + " to '" + to.text() + "'"));
             Json out = {{"message", what + " is " + did}};
             for (const SnapshotRow& made : at.leader.state.snapshots(reply.changes - 1, 1))
-                out.merge(snapshot_json(made, path));
+                out.merge(snapshot_json(at.leader, made, path));
             done({200, out});
         });
     });
@@ -205,13 +239,40 @@ void change_snapshot(
 }  // namespace
 
 void show_sums(Office& at, const ApiRequest& request, const ApiDone& done) {
-    with_path(at, request, done, [=, &at](InodeId ino, const std::string& path) {
-        if (!is_directory(at, ino))
-            return done(api_error(Status(Errc::inval, path + " is not a directory")));
-        const Sums sums = at.leader.state.sums_below(ino);
-        done({200,
-              {{"path", path}, {"files", sums.files}, {"dirs", sums.dirs}, {"bytes", sums.bytes}}});
+    show_sums_in(at, {}, request, done);
+}
+
+void show_sums_in(Office& at,
+                  const UserScope& scope,
+                  const ApiRequest& request,
+                  const ApiDone& done) {
+    with_directory_in(at, scope, request, done, [=, &at](InodeId dir, const std::string& path) {
+        done({200, sums_json(path, at.leader.state.sums_below(dir))});
     });
+}
+
+void list_policies(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    LFS_OR_ANSWER(const uint64_t after, request.after());
+    const auto rules = at.leader.state.policies(InodeId{after}, static_cast<uint32_t>(limit));
+    ApiAnswer list = rule_list(at, rules, limit, [&at](const RuleRow& rule) {
+        const Policy policy = at.leader.state.policy_of(rule.ino);
+        return Json{{"policy", policy.text()},
+                    {"remark", Json::unless_empty(policy_remark(at.leader, policy))}};
+    });
+    list.json.set("default", at.leader.state.policy_of({}).text());
+    done(list);
+}
+
+void list_trash_times(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    LFS_OR_ANSWER(const uint64_t after, request.after());
+    const auto rules = at.leader.state.trash_times(InodeId{after}, static_cast<uint32_t>(limit));
+    ApiAnswer list = rule_list(at, rules, limit, [](const RuleRow& rule) {
+        return Json{{"keep_seconds", rule.trash.value_or(0) / kSecond}, {"inherited", false}};
+    });
+    list.json.set("default_seconds", at.leader.settings.trash / kSecond);
+    done(list);
 }
 
 void show_or_set_policy(Office& at, const ApiRequest& request, const ApiDone& done) {
@@ -292,12 +353,18 @@ void set_owner_quota(Office& at, const ApiRequest& request, const ApiDone& done)
     if (named.size() != 1)
         return done(api_error(Status(Errc::inval, "give either one user or one group")));
     const Owner owner = Owner::of(named.front());
-    const std::string prefix = fmt::format("{}{}.{}.", kQuotaPrefix, owner.kind_text(), owner.id);
+    const bool is_default = is_default_account(named.front());
+    const std::string id = is_default ? "default" : std::to_string(owner.id);
+    const std::string prefix = fmt::format("{}{}.{}.", kQuotaPrefix, owner.kind_text(), id);
     LFS_OR_ANSWER(const Settings settings, quota_settings(request, prefix));
     if (!at.leader.format().has(Feature::owner_quotas)) return done(owners_need_format());
-    set_rules(at, kRootInode, owner.text(), settings, done, [=, &at] {
-        done({200, owner_quota_json(at.leader, owner.account())});
-    });
+    if (is_default && !at.leader.format().has(Feature::default_quotas))
+        return done(api_error(
+            409, "conflict", "default quotas need cluster format 4", "lumeofs upgrade finish"));
+    set_rules(
+        at, kRootInode, fmt::format("{} {}", owner.kind_text(), id), settings, done, [=, &at] {
+            done({200, owner_quota_json(at.leader, named.front())});
+        });
 }
 
 void start_owner_count(Office& at, const ApiRequest& /*request*/, const ApiDone& done) {
@@ -344,7 +411,7 @@ void list_snapshots(Office& at, const ApiRequest& request, const ApiDone& done) 
             std::vector<Json> items;
             for (size_t i = 0; i < rows.size(); ++i) {
                 if (!at.leader.state.is_below(rows[i].root, request.root, &inside)) continue;
-                items.push_back(snapshot_json(rows[i], paths.called(rows[i].root)));
+                items.push_back(snapshot_json(at.leader, rows[i], paths.called(rows[i].root)));
                 if (i < entries.size()) items.back().set("entry", entries[i]);
             }
             done(api_list(items, next));
@@ -356,6 +423,32 @@ void list_snapshots(Office& at, const ApiRequest& request, const ApiDone& done) 
 
 void make_snapshot(Office& at, const ApiRequest& request, const ApiDone& done) {
     change_snapshot(at, request, done, wire::MakeSnapshotT(), "taken");
+}
+
+void make_locked_snapshot(Office& at, const ApiRequest& request, const ApiDone& done) {
+    wire::MakeSnapshotT op;
+    LFS_OR_ANSWER(op.lock_ns, lock_time_in(at.leader, request, kSecond));
+    change_snapshot(at, request, done, op, "taken and locked");
+}
+
+void lock_snapshot(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const Nanos span, lock_time_in(at.leader, request, kSecond));
+    with_path(at, request, done, [=, &at](InodeId dir, const std::string& path) {
+        const std::string name = request.arguments["name"].text();
+        const std::string what = fmt::format("snapshot '{}' of {}", name, path);
+        const std::vector<SnapshotRow> own = at.leader.state.snapshots(0, UINT32_MAX, dir);
+        const auto found = std::ranges::find(own, name, &SnapshotRow::name);
+        if (found == own.end())
+            return done(
+                api_error(404, "not_found", "there is no " + what, "lumeofs snapshot list"));
+        const record::SnapshotLock lock{found->id, at.leader.cluster_time() + span};
+        const auto saved = [=, &at, row = *found](const Result<wire::MetaReplyT>& reply) {
+            if (!reply) return done(api_error(reply.status()));
+            if (reply->errc != 0) return done(refusal(*reply, what));
+            done({200, snapshot_json(at.leader, row, path).set("message", what + " is locked")});
+        };
+        at.leader.propose(lock.save().command(), saved);
+    });
 }
 
 void remove_snapshot(Office& at, const ApiRequest& request, const ApiDone& done) {

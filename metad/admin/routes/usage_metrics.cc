@@ -74,13 +74,13 @@ void add_space_metrics(const Facts& facts, Leader& leader, Metrics& out) {
 void add_owner_metrics(StateMachine& state, Metrics& out) {
     for (const InodeId account : state.owner_accounts(kBeforeOwners, kOwnersWithMetrics, true)) {
         const RuleRow rule = state.rule(account);
-        if (!rule.has_quota()) continue;
+        if (!rule.has_quota() || is_default_account(account)) continue;
         const Sums used = state.sums_below(account);
         const Owner owner = Owner::of(account);
         const Json labels = {{"kind", owner.kind_text()}, {"id", owner.id}};
         out.gauge("owner_quota_current_bytes",
                   "Bytes of a user or group with a quota",
-                  used.bytes,
+                  used.stored(),
                   labels);
         out.gauge("owner_quota_current_inodes",
                   "Inodes of a user or group with a quota",

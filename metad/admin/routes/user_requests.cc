@@ -138,11 +138,14 @@ ApiDone with_restore_log(Office& at,
 
 void answer_user(Office& at, const ApiRequest& outer, const ApiDone& done) {
     const std::string route = outer.arguments["route"].text();
-    const bool restores = route == "POST /trash/restore";
+    const bool restores = route == "POST /trash/restore" || route == "POST /trash/restore/inode";
     LFS_OR_ANSWER(const wire::CallerT user, user_in(outer));
     LFS_OR_ANSWER(const UserScope scope, scope_of(at.leader, outer, user, restores));
     const ApiRequest request{restores ? "POST" : "GET", "", outer.arguments["arguments"]};
     if (route == "GET /trash") return list_trash_in(at, scope, request, done);
+    if (route == "GET /dirstat") return show_sums_in(at, scope, request, done);
+    if (route == "GET /dirstat/largest") return find_largest_in(at, scope, request, done);
+    if (route == "GET /snapshots/versions") return list_versions_in(at, scope, request, done);
     if (restores && at.leader.format().has(Feature::user_restore))
         return restore_trash_in(at, scope, request, with_restore_log(at, scope, outer, done));
     if (restores) {

@@ -2,7 +2,6 @@
 #include "metad/admin/routes/user_scope.h"
 
 #include "common/wire/views.h"
-#include "metad/admin/routes/tree_orders.h"
 
 namespace lumeofs::metad {
 
@@ -44,6 +43,27 @@ std::optional<TrashRow> UserScope::last_trashed(StateMachine& state,
                                                 InodeId dir,
                                                 const std::string& name) const {
     return user ? state.last_trashed_of(user->uid, dir, name) : state.last_trashed(dir, name);
+}
+
+void with_directory_in(Office& at,
+                       const UserScope& scope,
+                       const ApiRequest& request,
+                       const ApiDone& done,
+                       const Found& then) {
+    const Found check = [=, &at](InodeId ino, const std::string& path) {
+        if (at.leader.state.directory_of(ino) != ino)
+            return done(api_error(Status(Errc::inval, path + " is not a directory")));
+        if (!scope.may(at.leader.state, ino, kMayRead | kMayExecute))
+            return done(api_error(Status(Errc::acces, path + ": permission denied")));
+        then(ino, path);
+    };
+    if (!scope.user) return with_path(at, request, done, check);
+    LFS_OR_ANSWER(const auto names, names_in(request, "path"));
+    const Task look = [=, &at] {
+        LFS_OR_ANSWER(const InodeId ino, scope.find(at.leader.state, names));
+        check(ino, scope.path(names));
+    };
+    after_logs(at, names, look, scope.root);
 }
 
 TrashFilter::TrashFilter(StateMachine& state,

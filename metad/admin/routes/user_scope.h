@@ -7,7 +7,7 @@
 // single-thread: the metad loop.
 #pragma once
 
-#include "metad/admin/office.h"
+#include "metad/admin/routes/tree_orders.h"
 
 namespace lumeofs::metad {
 
@@ -41,8 +41,15 @@ private:
     std::map<InodeId, bool> reached_, listed_;
 };
 
-// trash.cc
+// As with_path(), for a directory that the scope may list.
+void with_directory_in(Office& at,
+                       const UserScope& scope,
+                       const ApiRequest& request,
+                       const ApiDone& done,
+                       const Found& then);
+
+// trash.cc, trees.cc, largest_directories.cc, file_versions.cc
 using AskInScope = void(Office&, const UserScope&, const ApiRequest&, const ApiDone&);
-AskInScope list_trash_in, restore_trash_in;
+AskInScope list_trash_in, restore_trash_in, show_sums_in, find_largest_in, list_versions_in;
 
 }  // namespace lumeofs::metad

@@ -109,6 +109,7 @@ Json share_of(const Leader& leader) {
         resting.emplace_back(order.node.value);
     for (const auto& [wanted, chunks] : leader.class_moves.waiting)
         off_class.push_back({{"class", wanted.text()}, {"chunks", chunks}});
+    const auto locks = leader.state.snapshot_locks(leader.state.last_now_ns());
     const Totals totals = leader.state.totals();
     const Sums trash = leader.state.in_trash();
     return {{"leader", leader.settings.self.value},
@@ -117,6 +118,7 @@ Json share_of(const Leader& leader) {
             {"files", totals.inodes - trash.inodes() - 1},
             {"bytes", totals.bytes - trash.bytes},
             {"kept_files", trash.inodes() + leader.state.snapshot_count()},
+            {"locked_until_at", locks.count == 0 ? Json() : Json(date_text(locks.last_end))},
             {"chunks", totals.chunks},
             {"class_due", leader.class_moves.due},
             {"off_class", off_class},

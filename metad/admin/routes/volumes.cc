@@ -197,6 +197,13 @@ std::optional<ApiAnswer> refusal_to_delete(const Office& at,
                              ", so its contents are unknown. To DISCARD all of it, add --lost",
                          "lumeofs status");
     }
+    if (const Json until = one.share["locked_until_at"]; !until.is_null()) {
+        return api_error(
+            403,
+            "forbidden",
+            fmt::format("{} has snapshots that are locked until {}", name, until.text()),
+            "lumeofs snapshot list --volume " + name);
+    }
     if (!one.share["mirror"].is_null()) {
         return api_error(409,
                          "busy",
