@@ -28,6 +28,12 @@ Parameter parameter_of(std::string spelled) {
     return {&*word, name, key, operand && !optional};
 }
 
+// CLI11 would split a name such as "[a,b]" into the operands a and b. No argument has a NUL.
+std::string shielded(const std::string& word) {
+    return word.starts_with('[') && word.ends_with(']') ? word + '\0' : word;
+}
+std::string unshielded(const std::string& word) { return word.substr(0, word.find('\0')); }
+
 void add_parameter(CLI::App& parser, const Parameter& parameter, Json& given) {
     const std::string &name = parameter.name, &key = parameter.key;
     const bool operand = parameter.is_operand();
@@ -38,9 +44,19 @@ void add_parameter(CLI::App& parser, const Parameter& parameter, Json& given) {
             parameter.word->help);
         return;
     }
+    if (key == "more") {
+        const auto keep_all = [&given](const std::vector<std::string>& values) {
+            std::vector<Json> paths(values.size());
+            std::ranges::transform(values, paths.begin(), unshielded);
+            given.set("more", paths);
+        };
+        parser.add_option_function<std::vector<std::string>>(name, keep_all, parameter.word->help)
+            ->type_name("");
+        return;
+    }
     const auto keep = [key, operand, &given](const std::string& value) {
-        given.set(key, value);
-        if (operand && given["*"].is_null()) given.set("*", value);
+        given.set(key, unshielded(value));
+        if (operand && given["*"].is_null()) given.set("*", given[key]);
     };
     const std::string kind(operand ? "" : parameter.word->spelled.substr(name.size() + 1));
     CLI::Option* option = parser.add_option_function<std::string>(name, keep, parameter.word->help);
@@ -132,6 +148,7 @@ Arguments parse_arguments(const std::vector<std::string>& args) {
         const auto dashes = std::ranges::find(reversed, "--");
         reversed.insert(dashes == reversed.end() ? reversed.begin() : dashes + 1, "--json");
     }
+    std::ranges::transform(reversed, reversed.begin(), shielded);
     try {
         app.parse(reversed);
     } catch (const CLI::CallForVersion& asked) {

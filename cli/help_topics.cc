@@ -16,7 +16,7 @@ constexpr Topic kTopics[] = {
     {"Data maintenance", " recovery rebalance gc scrub chunks chunk verify "},
     {"Files and directories",
      " file upload download ls cat clone rm chown job dirstat largest policy quota "},
-    {"Data protection", " snapshot trash backup synceronly mirror "},
+    {"Data protection", " snapshot versions trash backup synceronly mirror "},
     {"Clients and access", " sessions client token export key certificate audit sync "},
     {"Monitoring and API", " top oplog stats profile slow metrics api "},
 };
@@ -48,6 +48,7 @@ constexpr std::string_view kExamples[] = {
     "ls /docs",
     "clone /images/base.img /images/vm1.img",
     "rm -r /scratch/run7",
+    "versions /home/anna/thesis.tex",
     "chown -R anna:staff /home/anna",
     "policy set /archive ec:4+2",
     "quota set /home/anna --bytes 90G:100G",

@@ -7,22 +7,14 @@
 #include "cli/arguments.h"
 #include "cli/own_files.h"
 #include "cli/path_meanings.h"
+#include "cli/several_paths.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
 #include "common/config/json_config.h"
 
 using namespace lumeofs;
 
-int main(int argc, char** argv) {
-    const auto typed = cli::parse_arguments(std::vector<std::string>(argv + 1, argv + argc));
-    if (typed.exit_status >= 0) {
-        std::fputs(typed.text.c_str(), typed.exit_status == 0 ? stdout : stderr);
-        return typed.exit_status;
-    }
-    LogOptions log;
-    log.level = LogLevel::off;  // what matters is said once, by the command itself
-    log.program = "lumeofs";
-    init_log(log);
+static int run_command(const cli::Arguments& typed) {
     if (const std::optional<int> status = cli::run_for_own_files(typed)) return *status;
     std::vector<cli::PathMeaning> meanings;
     const Result<cli::Arguments> resolved = cli::resolve_paths(typed, &meanings);
@@ -38,4 +30,17 @@ int main(int argc, char** argv) {
         return kExitConfig;
     }
     return typed.command->run(call);
+}
+
+int main(int argc, char** argv) {
+    const auto typed = cli::parse_arguments(std::vector<std::string>(argv + 1, argv + argc));
+    if (typed.exit_status >= 0) {
+        std::fputs(typed.text.c_str(), typed.exit_status == 0 ? stdout : stderr);
+        return typed.exit_status;
+    }
+    LogOptions log;
+    log.level = LogLevel::off;  // what matters is said once, by the command itself
+    log.program = "lumeofs";
+    init_log(log);
+    return cli::run_for_each_path(typed, run_command);
 }

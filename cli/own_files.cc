@@ -36,7 +36,8 @@ std::string default_own_path() {
 
 Result<std::shared_ptr<MountChannel>> open_own_channel(const Command& command, Json* given) {
     const bool has_path = !(*given)["remote"].is_null();
-    const bool of_trash = command.run != list_quotas;
+    const bool of_trash =
+        command.run == list_trash || command.run == restore_trash || command.run == list_versions;
     const std::string typed = has_path ? (*given)["remote"].text() : default_own_path();
     std::error_code error;
     const bool lists_directory =
@@ -80,7 +81,8 @@ bool lacks_key(const Arguments& typed) {
 }  // namespace
 
 std::optional<int> run_for_own_files(const Arguments& typed) {
-    const auto runs = {list_trash, restore_trash, list_quotas};
+    const auto runs = {
+        list_trash, restore_trash, list_quotas, show_sums, show_largest, list_versions};
     if (std::ranges::count(runs, typed.command->run) == 0) return std::nullopt;
     const bool bypasses_mount =
         std::ranges::any_of(std::array{"metads", "dir", "key", "volume", "from_root"},

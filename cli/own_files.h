@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs `trash list`, `trash restore` and `quota list` through a mount, for the caller's own files.
+// Runs the commands about trash, quotas, sums and versions through a mount, as the calling user.
 // Blocking; single-thread: main.
 #pragma once
 

@@ -22,7 +22,8 @@ bool only_reads(const Arguments& typed) {
         return omits_all(typed, {"keep", "every", "end"});
     return runs_one_of(typed, {list_directory, print_file, show_file, verify, show_sums}) ||
            runs_one_of(typed, {show_largest, show_policy, list_quotas, report_usage}) ||
-           runs_one_of(typed, {list_snapshots, compare_snapshots, list_trash, list_locks});
+           runs_one_of(typed, {list_snapshots, compare_snapshots, list_trash, list_locks}) ||
+           runs_one_of(typed, {list_versions});
 }
 
 // In a mount, `ls` must show the files that `rm` would delete.
@@ -59,7 +60,8 @@ std::vector<std::string> path_arguments(const Arguments& typed) {
 }
 
 bool lists_volume(const Arguments& typed) {
-    return runs_one_of(typed, {list_trash, list_quotas, list_snapshots, list_jobs, cancel_job}) &&
+    return (runs_one_of(typed, {list_trash, list_quotas, list_snapshots, list_jobs, cancel_job}) ||
+            runs_one_of(typed, {list_policies, keep_trash})) &&
            omits_all(typed, {"remote", "metads", "dir"});
 }
 
@@ -70,7 +72,7 @@ bool opens_session(const Arguments& typed) {
 }
 
 bool names_trash_entries(const Arguments& typed) {
-    return runs_one_of(typed, {list_trash, restore_trash, purge_trash});
+    return runs_one_of(typed, {list_trash, restore_trash, purge_trash, list_versions});
 }
 
 bool acts_on_links(const Arguments& typed) {

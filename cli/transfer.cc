@@ -16,8 +16,8 @@
 #include "cli/job_progress.h"
 #include "cli/owners.h"
 #include "cli/process.h"
+#include "cli/removal.h"
 #include "cli/tree_copy.h"
-#include "client/remote/remote_fs.h"
 #include "common/base/checksum.h"
 #include "common/base/inode_flags.h"
 #include "common/base/text.h"
@@ -340,18 +340,28 @@ Result<int> run_job(Call& call,
         return call.complain(
             api_error(409,
                       "conflict",
-                      "--recursive needs cluster format 3; until then, use a mount",
+                      call["skip_trash"].flag()
+                          ? "--skip-trash needs cluster format 4"
+                          : "--recursive needs cluster format 3; until then, use a mount",
                       "lumeofs upgrade status"));
     }
     if (!id) return id.status().with_context(path);
     LFS_ASSIGN(const Json job, await_job(fs, *id));
     print_skipped(job);
     const std::string state = job["state"].text();
+    if (call["skip_trash"].flag() && job["trashed"].is_null()) {
+        return call.complain(
+            api_error(409,
+                      "conflict",
+                      path + " went to the trash: the leader runs an older release",
+                      "lumeofs upgrade status"));
+    }
     const ApiAnswer answer = state == "done" || state == "incomplete"
                                  ? ApiAnswer{200, job}
                                  : api_error(500, "failed", words_of(job_failure(job)));
     const int status = call.tell(
         answer, [](const Json&) { return std::string(); }, state == "done");
+    warn_of_trash(call, job, path);
     summarize_change(call, verb, count_text(job["done"].number(), "item"), path);
     return status;
 }
@@ -545,10 +555,11 @@ int remove_file(Call& call) {
             const Result<client::Attr> top = fs.find_link(remote);
             if (top && is_directory(*top))
                 return run_job(call, fs, "removed", remote, start_job([&] {
-                                   return fs.start_removal(remote);
+                                   return fs.start_removal(remote, call["skip_trash"].flag());
                                }));
         }
-        const Status removed = fs.remove(remote);
+        const Status removed =
+            call["skip_trash"].flag() ? remove_past_trash(fs, remote) : fs.remove(remote);
         if (const std::string why = removal_obstacle(call, fs, remote, removed.code());
             !why.empty())
             return Status(removed.code(), remote + ": " + why);

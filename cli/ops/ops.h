@@ -39,6 +39,9 @@ Run list_chunks, show_chunk, repair_chunk, show_file, verify;
 // trees.cc: sums, rules, snapshots, the trash
 Run show_sums, show_policy, set_policy, remove_policy, list_snapshots, create_snapshot,
     delete_snapshot, rename_snapshot, list_trash, keep_trash, restore_trash, purge_trash;
+Run list_policies, lock_snapshot;
+// versions.cc: one file in snapshots and in the trash
+Run list_versions;
 // quotas.cc: limits and usage
 Run list_quotas, set_quota, remove_quota, report_usage;
 // jobs.cc: tree jobs

@@ -26,6 +26,7 @@ std::string owner_quotas_text(const Json& items) {
 }
 
 Json with_owner_name(Json quota) {
+    if (quota["id"].is_null()) return quota.set("name", "(default)");
     const auto id = static_cast<uint32_t>(quota["id"].number());
     const passwd* user = quota["kind"].text() == "user" ? getpwuid(id) : nullptr;
     const group* members = quota["kind"].text() == "group" ? getgrgid(id) : nullptr;
@@ -42,7 +43,8 @@ std::vector<Json> with_owner_names(const Json& items) {
 }
 
 bool names_an_owner(const Call& call) {
-    return !call["user"].is_null() || !call["group"].is_null();
+    return !call["user"].is_null() || !call["group"].is_null() || call["default_user"].flag() ||
+           call["default_group"].flag();
 }
 
 // A path only selects the volume, as the mount point does for setquota(8).
@@ -56,6 +58,10 @@ Result<ApiRequest> about_owners(const Call& call, std::string_view route) {
     ApiRequest request = call.request(route);
     for (const bool is_user : {true, false}) {
         const Json given = call[is_user ? "user" : "group"];
+        if (call[is_user ? "default_user" : "default_group"].flag()) {
+            if (!given.is_null()) return Status(Errc::inval, "give either one user or one group");
+            request.arguments.set(is_user ? "uid" : "gid", "default");
+        }
         if (given.is_null()) continue;
         LFS_ASSIGN(const uint64_t id, owner_id_of(given.text(), is_user));
         request.arguments.set(is_user ? "uid" : "gid", id);
@@ -78,7 +84,8 @@ ApiAnswer await_owner_count(Call& call) {
 int change_quota(Call& call, const std::string& method, const Json& limits) {
     const bool of_owner = names_an_owner(call);
     if (!of_owner && call["remote"].is_null())
-        return call.complain(api_error(Status(Errc::inval, "give a directory, --user or --group")));
+        return call.complain(api_error(Status(
+            Errc::inval, "give a directory, --user, --group, --default-user or --default-group")));
     Result<ApiRequest> request = of_owner ? about_owners(call, method + " /owner-quotas")
                                           : Result<ApiRequest>(call.request(method + " /quotas"));
     if (!request) return call.complain(api_error(request.status()));

@@ -14,7 +14,8 @@ namespace lumeofs::cli {
 namespace {
 
 constexpr std::string_view kScheduleColumns =
-    "EVERY=every KEEP=keep HAS=snapshots LAST=last_at NEXT=next_at PATH=path TROUBLE=trouble";
+    "EVERY=every KEEP=keep HAS=snapshots LAST=last_at NEXT=next_at LOCK=lock PATH=path "
+    "TROUBLE=trouble";
 
 ApiRequest snapshot_request(Call& call, std::string_view route) {
     ApiRequest request = call.request(route);
@@ -80,27 +81,31 @@ ApiAnswer await_rollback(Call& call, ApiAnswer answer) {
 int schedule_snapshots(Call& call) {
     const bool has_every = !call["every"].is_null(), has_keep = !call["keep"].is_null();
     const bool has_path = !call["remote"].is_null(), has_inode = !call["inode"].is_null();
+    const bool has_lock = !call["lock"].is_null();
     if (call["end"].flag()) {
-        if (has_keep || (!has_path && !has_inode))
+        if (has_keep || has_lock || (!has_path && !has_inode))
             return refuse_snapshot_usage(call, "--end takes a directory, and optionally --every");
         return call.tell(
             call.ask(snapshot_request(call, "DELETE /snapshots/schedules inode every")),
             message_text);
     }
     if (has_inode) return refuse_snapshot_usage(call, "--inode goes with --end");
-    if (!has_every && !has_keep) {
+    if (!has_every && !has_keep && !has_lock) {
         return call.tell(call.ask(snapshot_request(call, "GET /snapshots/schedules")),
                          as_table(kScheduleColumns));
     }
     if (!has_every || !has_keep || !has_path)
         return refuse_snapshot_usage(call, "a schedule needs a directory, --every and --keep");
-    return call.tell(call.ask(snapshot_request(call, "PUT /snapshots/schedules every keep")),
-                     [](const Json& schedule) {
-                         return format("{}: a snapshot every {}, keeping the newest {}\n",
-                                       printable(schedule["path"].text()),
-                                       schedule["every"].text(),
-                                       schedule["keep"].number());
-                     });
+    const auto text = [](const Json& schedule) {
+        const auto lock = static_cast<Nanos>(schedule["lock_seconds"].number()) * kSecond;
+        return format("{}: a snapshot every {}, keeping the newest {}{}\n",
+                      printable(schedule["path"].text()),
+                      schedule["every"].text(),
+                      schedule["keep"].number(),
+                      lock == 0 ? "" : ", each locked for " + time_text(lock));
+    };
+    return call.tell(
+        call.ask(snapshot_request(call, "PUT /snapshots/schedules every keep lock anyway")), text);
 }
 
 int roll_back_snapshot(Call& call) {

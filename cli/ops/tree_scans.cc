@@ -28,7 +28,8 @@ int show_largest(Call& call) {
     const auto rows = call.request("GET / rows").number("rows", 20, 1, 300);
     if (!rows) return call.complain(api_error(rows.status()));
     request.arguments.set("count", *rows);
-    return call.tell(call.ask(request), as_table("SIZE=bytes FILES=files DIRS=dirs PATH=path"));
+    return call.tell(call.ask(request),
+                     as_table("SIZE=bytes STORED=allocated_bytes FILES=files DIRS=dirs PATH=path"));
 }
 
 // Each page is printed as it arrives: there may be millions of changes.

@@ -37,6 +37,7 @@ std::string policy_text(const Json& answer) {
     if (std::ranges::count(policy, ',') == 2)
         text += ", then " + policy.substr(policy.rfind(',') + 1);
     text += answer["inherited"].flag() ? " (inherited)\n" : "\n";
+    if (!answer["remark"].is_null()) text += "  " + printable(answer["remark"].text()) + "\n";
     if (policy.find('@') != policy.npos && answer["moves"]["left"].number() > 0)
         text += "  in the whole volume, " + task_text(answer["moves"]) + "\n";
     for (const Json& some : answer["waiting"].items()) {
@@ -44,6 +45,12 @@ std::string policy_text(const Json& answer) {
                 " waiting for " + printable(some["for"].text()) + "\n";
     }
     return text;
+}
+
+std::string snapshot_message(const Json& snapshot) {
+    if (snapshot["locked_until_at"].is_null()) return message_text(snapshot);
+    return printable(snapshot["message"].text() + " until " + snapshot["locked_until_at"].text()) +
+           "\n";
 }
 
 bool lists_snapshot(const ApiAnswer& list, const Json& name) {
@@ -67,7 +74,7 @@ int change_snapshots(Call& call,
     if (before.error_code() == "no_leader") return call.complain(before);
     ApiAnswer answer = call.ask(order);
     if (answer.is_ok() || !answer.is_repeat || !before.is_ok())
-        return call.tell(answer, message_text);
+        return call.tell(answer, snapshot_message);
     if (!has_only(before, old_name, new_name)) {
         // The first attempt cannot have succeeded either.
         Json error = answer.json["error"];
@@ -92,15 +99,28 @@ int change_snapshots(Call& call,
 
 // The inherited snapshots are indented, so that no script takes them for the directory's own.
 std::string snapshots_text(const Json& list) {
-    std::string text =
-        table_text(list["items"],
-                   "NAME=name TAKEN=created_at FILES=files SIZE=bytes HOLDS=own_bytes PATH=path");
+    const bool has_locks = std::ranges::any_of(
+        list["items"].items(), [](const Json& one) { return !one["locked_until_at"].is_null(); });
+    std::string text = table_text(
+        list["items"],
+        format("NAME=name TAKEN=created_at FILES=files SIZE=bytes HOLDS=own_bytes{} PATH=path",
+               has_locks ? " LOCKED=locked_until_at" : ""));
     if (list["inherited"].items().empty()) return text;
     text += "\nAlso in its .snap, from directories above:\n";
     std::istringstream lines(
         table_text(list["inherited"], "NAME=entry TAKEN=created_at PATH=path"));
     for (std::string line; std::getline(lines, line);) text += format("  {}\n", line);
     return text;
+}
+
+std::string trash_times_text(const Json& list) {
+    const auto kept = [](const Json& seconds) {
+        return seconds.number() == 0 ? "not kept" : span_of(seconds);
+    };
+    Rows rows{{"KEEP", "PATH"}};
+    for (const Json& one : list["items"].items())
+        rows.push_back({kept(one["keep_seconds"]), printable(one["path"].text())});
+    return table_text(rows) + format("elsewhere: {}\n", kept(list["default_seconds"]));
 }
 
 // All parts of a long order, added up.
@@ -133,11 +153,21 @@ void summarize_trash(const Call& call, std::string_view verb, const ApiAnswer& a
 
 int show_sums(Call& call) {
     return tell_about_path(call, "GET /dirstat", [](const Json& sums) {
-        return format("{}  {}  {}  {}\n",
+        return format("{}  {}  {}  {}{}\n",
                       printable(sums["path"].text()),
                       count_text(sums["files"].number(), "file"),
                       count_text(sums["dirs"].number(), "dir"),
-                      size_text(sums["bytes"].number()));
+                      size_text(sums["bytes"].number()),
+                      sums["allocated_bytes"].is_null()
+                          ? ""
+                          : "  " + size_text(sums["allocated_bytes"].number()) + " stored");
+    });
+}
+
+int list_policies(Call& call) {
+    return call.tell("GET /policies", [](const Json& list) {
+        return table_text(list["items"], "POLICY=policy PATH=path REMARK=remark") +
+               format("elsewhere: {}\n", printable(list["default"].text()));
     });
 }
 
@@ -157,7 +187,15 @@ int list_snapshots(Call& call) {
 }
 int create_snapshot(Call& call) {
     const Json name = call["snapshot"];
-    return change_snapshots(call, about_path(call, "POST /snapshots", {{"name", name}}), {}, name);
+    const char* route =
+        call["lock"].is_null() ? "POST /snapshots" : "POST /snapshots/locked lock anyway";
+    return change_snapshots(call, about_path(call, route, {{"name", name}}), {}, name);
+}
+int lock_snapshot(Call& call) {
+    return tell_about_path(call,
+                           "POST /snapshots/lock anyway",
+                           snapshot_message,
+                           {{"name", call["snapshot"]}, {"lock", call["duration"]}});
 }
 int delete_snapshot(Call& call) {
     if (const ApiAnswer synced = sync_host_mounts(call); !synced.is_ok())
@@ -178,6 +216,9 @@ int list_trash(Call& call) {
 }
 
 int keep_trash(Call& call) {
+    if (call["list"].flag() == !call["remote"].is_null())
+        return call.complain(api_error(Status(Errc::inval, "give either a directory or --list")));
+    if (call["list"].flag()) return call.tell("GET /trash/times", trash_times_text);
     const auto text = [](const Json& answer) {
         const bool keeps = answer["keep_seconds"].number() != 0;
         return format("{}: {}{}\n",
@@ -191,11 +232,14 @@ int keep_trash(Call& call) {
 }
 
 int restore_trash(Call& call) {
-    constexpr std::string_view kRoute = "POST /trash/restore to since";
-    ApiAnswer answer = work_through(call, about_path(call, kRoute, {{"prepare", true}}));
+    // Through a mount, an older leader would ignore the argument, and restore another version.
+    const char* const route = call.through_mount && !call["inode"].is_null()
+                                  ? "POST /trash/restore/inode to since inode"
+                                  : "POST /trash/restore to since inode";
+    ApiAnswer answer = work_through(call, about_path(call, route, {{"prepare", true}}));
     if (answer.status == 400 &&
         answer.error_text().find("no argument 'prepare'") != std::string::npos)
-        answer = work_through(call, about_path(call, kRoute));  // an older leader
+        answer = work_through(call, about_path(call, route));  // an older leader
     Json error = answer.json["error"];
     if (!error["next"].is_null() && !call["volume"].is_null()) {
         error.set("next", command_for_volume(error["next"].text(), call["volume"].text()));
