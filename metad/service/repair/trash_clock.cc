@@ -31,7 +31,11 @@ void TrashClock::tick() {
     if (!lags) now_ = cluster;
 
     const auto saved = record::TrashTime::load(leader_.records());
-    const bool is_current = saved ? lags && now_ - saved->time < kTimeStepFollowed : !lags;
+    // Apply ends locks by the saved time.
+    const Nanos age = saved ? now_ - saved->time : 0;
+    const bool is_old = age >= kTimeStepFollowed ||
+                        (age >= kMinute && leader_.state.snapshot_locks(now_).count != 0);
+    const bool is_current = saved ? lags && !is_old : !lags;
     if (is_current || !leader_.format().has(Feature::trash_clock) || std::exchange(saving_, true))
         return;
     const record::TrashTime current{now_};
