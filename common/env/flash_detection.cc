@@ -1,39 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/env/flash_detection.h"
 
-#include <fmt/format.h>
-#include <sys/sysmacros.h>
+#include <algorithm>
 
-#include <filesystem>
-#include <fstream>
-
-#include "common/env/mount_table.h"
+#include "common/env/block_devices.h"
 
 namespace lumeofs {
-namespace {
-
-// Such as "sda1", or empty. A service with a private /dev cannot resolve links there.
-std::string mounted_device_name(const std::string& dir) {
-    std::error_code error;
-    const std::vector<HostMount> table = read_mount_table();
-    const HostMount* mount = mount_at(table, std::filesystem::canonical(dir, error));
-    if (mount == nullptr || !mount->source.starts_with("/dev/")) return "";
-    return std::filesystem::weakly_canonical(mount->source, error).filename();
-}
-
-}  // namespace
 
 bool is_on_flash(const std::string& dir, dev_t device, const std::string& sysfs) {
-    // btrfs reports an anonymous device.
-    const std::string entry =
-        major(device) != 0 ? fmt::format("{}/dev/block/{}:{}", sysfs, major(device), minor(device))
-                           : sysfs + "/class/block/" + mounted_device_name(dir);
-    // A partition has no queue of its own.
-    for (const char* attribute : {"/queue/rotational", "/../queue/rotational"}) {
-        std::ifstream file(entry + attribute);
-        if (file) return file.get() == '0';
-    }
-    return false;
+    const auto is_flash = [](const std::string& one) {
+        const std::string own = device_attribute(one, "queue/rotational");
+        // A partition has no queue of its own.
+        return (own.empty() ? device_attribute(one, "../queue/rotational") : own) == "0";
+    };
+    const std::vector<std::string> devices = block_devices_of(dir, device, sysfs);
+    return !devices.empty() && std::ranges::all_of(devices, is_flash);
 }
 
 }  // namespace lumeofs
