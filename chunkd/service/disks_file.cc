@@ -7,6 +7,7 @@
 #include <sstream>
 
 #include "common/base/log.h"
+#include "common/base/text.h"
 #include "common/base/words.h"
 
 namespace lumeofs::chunkd {
@@ -21,55 +22,92 @@ constexpr std::pair<std::string_view, std::set<std::string> DisksFile::*> kDiskL
     {"removing", &DisksFile::removing},
 };
 
+// The first word in small letters, and the rest as it stands after one separator.
+std::pair<std::string, std::string> split_word(std::string_view line) {
+    line.remove_prefix(std::min(line.find_first_not_of(" \t"), line.size()));
+    const size_t end = std::min(line.find_first_of(" \t"), line.size());
+    std::string word(line.substr(0, end));
+    for (char& letter : word) letter = letter >= 'A' && letter <= 'Z' ? letter | ' ' : letter;
+    return {word, std::string(line.substr(std::min(end + 1, line.size())))};
+}
+
+// Without surrounding white space, quotes and a comment.
+std::string bare_value(const std::string& written) {
+    const std::string spaced = " " + std::string(trim(written));
+    const size_t close =
+        spaced[1] == '"' || spaced[1] == '\'' ? spaced.find(spaced[1], 2) : spaced.npos;
+    const size_t from = close == spaced.npos ? 0 : close;
+    const size_t comment = std::min(spaced.find(" #", from), spaced.find("\t#", from));
+    const std::string_view value = trim(std::string_view(spaced).substr(0, comment));
+    return std::string(value.size() == close ? value.substr(1, close - 2) : value);
+}
+
+// A name may contain " #", so a comment can follow a path only if that is in quotes.
+Result<std::string> read_disk_path(const std::string& written) {
+    const std::string_view path = trim(written);
+    return normal_disk_path(path.starts_with('/') ? std::string(path) : bare_value(written));
+}
+
+// The slash keeps a space at the end of a name.
+std::string written_disk_path(const std::string& dir) {
+    return dir.ends_with(' ') ? dir + "/" : dir;
+}
+
 Status read_disks_line(const std::string& line, DisksFile* file) {
-    const size_t space = std::min(line.find(' '), line.size());
-    const std::string word = line.substr(0, space);
-    const std::string value = line.substr(std::min(space + 1, line.size()));
-    if (line == "balancing") {
+    const auto [word, written] = split_word(line);
+    const std::string value = bare_value(written);
+    if (word == "balancing" && value.empty()) {
         file->balancing = true;
         return ok_status();
     }
-    if (word == "node" && value == file->node.to_string()) return ok_status();
     if (word == "node") {
+        const NodeId node = parse_node_name(value);
+        if (node == file->node) return ok_status();
+        if (!node) return Status(Errc::config, "expected a node ID, not '" + excerpt(value) + "'");
         return Status(Errc::config,
                       fmt::format("the file belongs to node {}, not {}. Delete it if that server "
                                   "no longer exists",
-                                  value,
+                                  node.value,
                                   file->node.value));
     }
     for (const auto& [name, list] : kDiskLists) {
         if (word != name) continue;
-        LFS_ASSIGN(std::string dir, normal_disk_path(value));
+        LFS_ASSIGN(std::string dir, read_disk_path(written));
         (file->*list).insert(std::move(dir));
         return ok_status();
     }
-    return Status(Errc::config, "expected node, added, removed, draining, removing or balancing");
+    return Status(Errc::config,
+                  fmt::format("expected node, added, removed, draining, removing or balancing, not "
+                              "'{}'",
+                              excerpt(trim(line))));
 }
 
 // Unknown annotations are left to later releases.
-void read_annotation(const std::string& line, DisksFile* file) {
-    const size_t space = line.find(' ');
-    if (space == line.npos) return;
-    const std::string word = line.substr(0, space), value = line.substr(space + 1);
+void read_annotation(std::string_view line, DisksFile* file) {
+    const auto [word, written] = split_word(line);
+    const std::string value = bare_value(written);
+    if (value.empty()) return;
     if (word == "revision") file->revision = parse_number(value).value_or(0);
     if (word == "removed") file->removed_uuids.insert(value);
-    if (word == "copy-in") file->copy_in = value;
-    if (const size_t end = value.find(' '); word == "class" && end != value.npos) {
-        if (const Result<StorageClass> assigned = parse_storage_class(value.substr(0, end)))
-            file->set_class(value.substr(end + 1), *assigned);
-    }
+    if (word == "copy-in") file->copy_in = written;
+    if (word != "class") return;
+    const auto [name, path] = split_word(written);
+    const Result<StorageClass> assigned = parse_storage_class(name);
+    const Result<std::string> dir = read_disk_path(path);
+    if (assigned && dir) file->set_class(*dir, *assigned);
 }
 
 std::string disks_text(const DisksFile& file) {
     std::string text = fmt::format("# Changes to data_dir, written by `lumeofs disk`.\nnode {}\n",
                                    file.node.value);
     for (const auto& [name, list] : kDiskLists) {
-        for (const std::string& dir : file.*list) text += fmt::format("{} {}\n", name, dir);
+        for (const std::string& dir : file.*list)
+            text += fmt::format("{} {}\n", name, written_disk_path(dir));
     }
     if (file.balancing) text += "balancing\n";
     for (const std::string& uuid : file.removed_uuids) text += fmt::format("#: removed {}\n", uuid);
     for (const auto& [dir, assigned] : file.classes)
-        text += fmt::format("#: class {} {}\n", assigned.text(), dir);
+        text += fmt::format("#: class {} {}\n", assigned.text(), written_disk_path(dir));
     return text + fmt::format("#: revision {}\n", file.revision);
 }
 
@@ -132,13 +170,16 @@ Result<DisksFile> DisksFile::read(FileSystem& fs, const std::string& path, NodeI
     constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
     std::string_view text = as_text(*bytes);
     if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
-    std::istringstream lines{std::string(text)};
-    size_t number = 0;
-    for (std::string line; std::getline(lines, line);) {
-        ++number;
-        if (line.ends_with('\r')) line.pop_back();
-        if (line.starts_with("#: ")) read_annotation(line.substr(3), &file);
-        if (line.empty() || line.starts_with('#')) continue;
+    if (text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF"))
+        return Status(Errc::config, path + " is in UTF-16: save it as UTF-8");
+    for (size_t number = 1; !text.empty(); ++number) {
+        const std::string line(text.substr(0, text.find_first_of("\r\n")));
+        text.remove_prefix(line.size());
+        text.remove_prefix(text.starts_with("\r\n") ? 2 : std::min<size_t>(text.size(), 1));
+        const std::string_view content = trim(line);
+        if (content.starts_with("#:"))
+            read_annotation(std::string_view(line).substr(line.find(':') + 1), &file);
+        if (content.empty() || content.starts_with('#')) continue;
         if (const Status status = read_disks_line(line, &file); !status.is_ok())
             return Status(Errc::config, fmt::format("{}:{}: {}", path, number, status.text()));
     }
@@ -183,6 +224,24 @@ Status DisksFile::write(FileSystem& fs) const {
                   fmt::format("cannot save the list of disks: {}. Set \"disks_file\" to a durable "
                               "file that the chunk server can write",
                               status.text()));
+}
+
+Status DisksFile::check_added(const std::vector<std::string>& data_dirs) const {
+    for (const std::string& dir : added) {
+        const auto is_it = [&dir](const std::string& configured) {
+            const Result<std::string> normal = normal_disk_path(configured);
+            return normal && *normal == dir;
+        };
+        if (dir.find(" #") == dir.npos || dir.ends_with("/lumeofs") ||
+            std::ranges::any_of(data_dirs, is_it))
+            continue;
+        return Status(Errc::config,
+                      fmt::format("{}: is # part of the path '{}'? If so, list it in data_dir too. "
+                                  "Otherwise put the comment on a line of its own",
+                                  path,
+                                  dir));
+    }
+    return ok_status();
 }
 
 void DisksFile::apply(std::vector<std::string>* data_dirs, std::string* remark) const {

@@ -3,8 +3,8 @@
 //
 // It lies beside the configuration file, because any disk may be the one that goes. Text: a line
 // "node N", then lines "added DIR", "removed DIR", "draining DIR", "removing DIR" and "balancing".
-// Empty lines and those that begin with # are ignored. The file is replaced as a whole, and does
-// not exist before the first change.
+// People edit it too, so white space, capitals, quotes and comments with # are accepted. The file
+// is replaced as a whole, and does not exist before the first change.
 //
 // Lines that begin with "#: " are comments to older releases: "#: revision N" counts the changes,
 // and "#: removed UUID" keeps a removed disk out of use if it reappears at its successor's path.
@@ -33,6 +33,8 @@ struct DisksFile {
     static Result<DisksFile> read(FileSystem& fs, const std::string& path, NodeId node);
     Status write(FileSystem& fs) const;
 
+    // config: an added path seems to end with a comment, and `disk add` cannot have written it.
+    Status check_added(const std::vector<std::string>& data_dirs) const;
     // Appends to `remark` if a configured directory is left out.
     void apply(std::vector<std::string>* data_dirs, std::string* remark) const;
     // At a start, after apply(): a lost or outdated file is replaced by the newest copy.
