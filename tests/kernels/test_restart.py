@@ -76,6 +76,31 @@ def test_a_lock_waiter_survives_an_upgrade_and_crashes(mount, kernel):
         waiter.result(170)
 
 
+@pytest.mark.parametrize("kernel", ["running"])
+def test_a_renamed_snapshot_directory_survives_upgrades_and_crashes(mount, kernel):
+    client = mount(kernel, options="snapdir=.old")
+    upgrade = f"{BUILD}/bin/lumeofs upgrade mount {client.path}"
+    sh(f"cd {client.path}; echo 1 > file; mkdir .old/first")
+
+    def check(name, home):
+        """The home's own .snap is an ordinary directory."""
+        sh(f"""cd {client.path}; mkdir -p {home}/.snap/system; echo 2 > {home}/.snap/system/file
+               ls {name} {home}/{name}; cat {name}/first/file; rm -r {home}; sync .""",
+           rf"\A{re.escape(name)}:\nfirst\n\n{home}/{re.escape(name)}:\n1\n\Z")
+
+    check(".old", "a")
+    sh(upgrade)
+    check(".old", "b")
+    crash(client)
+    check(".old", "c")
+    sh(f"{upgrade} --options snapdir=.new")
+    check(".new", "d")
+    assert not (client.path / ".old").exists()
+    crash(client)
+    check(".new", "e")
+    sh(f"rmdir {client.path}/.new/first")
+
+
 @pytest.mark.parametrize("kernel", ["running", "6.1"])
 def test_queries_continue_and_changes_fail_and_no_page_is_lost_silently(mount, kernel):
     client = mount(kernel)
