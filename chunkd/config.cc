@@ -63,6 +63,7 @@ Result<ChunkdConfig> read(JsonConfig json) {
         static_cast<uint16_t>(json.number("http_port", config.http_port.number, 0, 65535)),
         !json.has("http_port")};
     read_data_dirs(json, &config);
+    config.require_encryption = json.flag("require_encryption", false);
     read_masters(json, &config);
     config.metads_file = json.text("metads_file", "");
     if (json.has("metads_file") && !config.metads_file.starts_with('/'))
@@ -114,6 +115,7 @@ Result<ChunkdConfig> load_chunkd_config(FileSystem& fs, const std::string& path)
     LFS_ASSIGN(ChunkdConfig config, read(std::move(json)));
     if (config.disks_file.empty()) config.disks_file = DisksFile::beside(path);
     LFS_ASSIGN(const DisksFile disks, DisksFile::read(fs, config.disks_file, config.node_id));
+    LFS_TRY(disks.check_added(config.data_dirs));
     disks.apply(&config.data_dirs, &config.remark);
     return config;
 }

@@ -30,6 +30,7 @@ struct ChunkdConfig {
     std::string disks_file;              // service/disks_file.h; data_dirs includes its changes
     Nanos heartbeat_interval = kBeat;
     Nanos link_silence = kLinkSilence;  // not in the file
+    bool require_encryption = false;
     std::string zone;
     std::string boot_id;  // of the kernel; not in the file
     uint32_t reserve_percent = 5;

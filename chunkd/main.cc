@@ -2,6 +2,7 @@
 // lumeofs-chunkd: a chunk server. Wiring only; server.cc is the contents page.
 #include <memory>
 
+#include "chunkd/encryption_wait.h"
 #include "chunkd/server.h"
 #include "common/auth/certificate.h"
 #include "common/auth/key_file.h"
@@ -11,7 +12,6 @@
 #include "common/env/legacy_data.h"
 #include "common/env/own_addresses.h"
 #include "common/env/service_manager.h"
-#include "common/env/startup_files.h"
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
 
@@ -49,6 +49,8 @@ int main(int argc, char** argv) {
     if (*keys) (*keys)->optional = login.optional;
     const Result<Hosts> own = await_network(program.config());
     if (!own) return own.code() == Errc::intr ? kExitOk : program.fail(own.status());
+    const auto gate = chunkd::await_encryption(program.config(), files);
+    if (!gate) return kExitOk;  // a signal has ended the wait
     RealLoop loop;
     auto wires = std::make_unique<NngTransport>(loop, *keys);
     wires->use_own_addresses(program.config().address, *own);
@@ -60,7 +62,7 @@ int main(int argc, char** argv) {
     if (!program.config().remark.empty()) LFS_LOG(warn, "{}", program.config().remark);
     HttpCompanion http(loop);
     http.hosts = *own;
-    chunkd::ChunkdEnv env{loop, files, transport, system_random(), fail, &http, *keys};
+    chunkd::ChunkdEnv env{loop, files, transport, system_random(), fail, &http, *keys, *gate};
     chunkd::ChunkdConfig config = program.config();
     config.boot_id = kernel_boot_id();
     auto server = std::make_unique<chunkd::ChunkdServer>(env, config);

@@ -49,7 +49,7 @@ Status ChunkdServer::open_disks() {
     std::vector<std::string> dirs;
     for (const std::string& dir :
          store::mounted_dirs(env_.fs, store_dirs(), disks_at_start_.removed_uuids)) {
-        dirs.push_back(parent_dir(dir));
+        if (env_.encryption->check(dir).is_ok()) dirs.push_back(parent_dir(dir));
     }
     if (dirs.empty()) return Status(Errc::io, "none of the data disks is mounted");
     LFS_ASSIGN(identity_, NodeIdentity::open(env_.fs, dirs, config_.node_id, prng_));
@@ -74,7 +74,8 @@ Status ChunkdServer::start() {
                                                  config_.auth.is_open,
                                                  [this](uint32_t group) { return driver(group); },
                                                  [this] { return settings_.account(); },
-                                                 env_.keys.get()});
+                                                 env_.keys.get(),
+                                                 env_.encryption});
     first_->metad().start();
     return Status();
 }
@@ -90,6 +91,7 @@ Status ChunkdServer::open_store() {
     store::StoreOptions options = store_limits(config_);
     options.dirs = store_dirs();
     options.removed_disks = disks_at_start_.removed_uuids;
+    options.check_dir = std::bind_front(&EncryptionGate::check, env_.encryption);
     options.cluster_id_high = identity_->cluster_high;
     options.cluster_id_low = identity_->cluster_low;
     options.node = config_.node_id;
@@ -122,6 +124,7 @@ void ChunkdServer::manage_disks() {
                            env_.fs,
                            *store_,
                            *identity_,
+                           env_.encryption,
                            Prng(env_.seed).fork("disks"),
                            disks_changed,
                            [this] { for_each_tenant(&Tenant::restart); }},

@@ -24,6 +24,7 @@
 #include "chunkd/service/disks_file.h"
 #include "common/base/lifetime.h"
 #include "common/base/prng.h"
+#include "common/env/encryption_gate.h"
 #include "common/env/file_system.h"
 #include "common/env/loop.h"
 #include "common/env/request_stats.h"
@@ -60,6 +61,7 @@ struct ChunkdEnv {
     std::function<void(const Status&)> on_failure;  // the process must end with this error
     HttpCompanion* http = nullptr;
     std::shared_ptr<auth::TokenKeys> keys = {};  // those of the transport; null: in clear
+    std::shared_ptr<EncryptionGate> encryption = std::make_shared<EncryptionGate>();
 };
 
 class ChunkdServer {

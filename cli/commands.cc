@@ -415,7 +415,8 @@ constexpr Command kCommands[] = {
 
     {"init",
      "Create a cluster on this host and print the join command",
-     "--address=HOST --disks=LIST --anyway --metad --etc=DIR --data=DIR",
+     "--address=HOST --disks=LIST --anyway --metad --no-trash --no-backups --require-encryption "
+     "--etc=DIR --data=DIR",
      init_cluster},
     {"join",
      "Join this host to a cluster using a token",

@@ -16,6 +16,7 @@
 
 #include "cli/process.h"
 #include "common/base/words.h"
+#include "common/env/encryption_gate.h"
 #include "common/env/file_system.h"
 #include "common/env/own_file_system.h"
 #include "common/env/posix_file_system.h"
@@ -136,6 +137,11 @@ Status check_disks_mounted(const std::vector<std::string>& dirs) {
         if (!own.is_ok()) return Status(Errc::config, own.text());
     }
     return ok_status();
+}
+
+Status check_encrypted(const std::string& dir) {
+    const Status allowed = EncryptionGate("the cluster", true).check(dir);
+    return allowed.is_ok() ? allowed : Status(Errc::config, allowed.text());
 }
 
 Status check_installed(Role daemon) {

@@ -14,6 +14,8 @@
 namespace lumeofs::cli {
 
 inline constexpr std::string_view kDataDirectory = "/var/lib/lumeofs";
+// The packaged unit may write there, and it is outside kDataDirectory.
+inline constexpr std::string_view kBackupDirectory = "/var/backups/lumeofs";
 inline constexpr std::string_view kLogDirectory = "/var/log/lumeofs";
 
 // The only one besides loopback; of several, the one from which `peer` (HOST:PORT, or "") is
@@ -23,6 +25,8 @@ Status check_can_listen(const std::string& host, uint16_t port);
 Status check_installed(Role daemon);
 // Each of these new data directories must be on a file system of its own.
 Status check_disks_mounted(const std::vector<std::string>& dirs);
+// For a cluster with require_encryption. The directory need not exist.
+Status check_encrypted(const std::string& dir);
 
 // To the user lumeofs, if there is one and we are root. Only for what was just made.
 void give_to_daemons(const std::string& path);

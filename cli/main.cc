@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "cli/arguments.h"
+#include "cli/encryption.h"
 #include "cli/own_files.h"
 #include "cli/path_meanings.h"
 #include "cli/several_paths.h"
@@ -29,6 +30,7 @@ static int run_command(const cli::Arguments& typed) {
         std::fprintf(stderr, "lumeofs: %s\n", escape_controls(ready.text()).c_str());
         return kExitConfig;
     }
+    cli::warn_of_plain_target(arguments, call);
     return typed.command->run(call);
 }
 

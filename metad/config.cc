@@ -132,6 +132,7 @@ Result<MetadConfig> read(JsonConfig json) {
     if (!config.data_dir.empty() && config.data_dir[0] != '/') {
         json.refuse("data_dir", "an absolute path");
     }
+    config.require_encryption = json.flag("require_encryption", false);
     read_peers(json, &config);
     if (config.peers.empty()) {  // a metad alone
         config.peers.push_back({config.node_id, config.listen_address()});

@@ -42,6 +42,7 @@ struct MetadConfig {
     uint32_t default_replicas = 3;
     uint32_t min_write_replicas = 2;
     bool grow_replicas = false;
+    bool require_encryption = false;
     Nanos trash = 0;
     Nanos node_timeout = 30 * kSecond;
     uint64_t recovery_rate_mbps = 200;  // of each chunkd; 0 = no limit

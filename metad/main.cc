@@ -69,6 +69,13 @@ Result<std::shared_ptr<auth::ClusterKeys>> open_keys(const AuthConfig& login) {
     return keys;
 }
 
+std::shared_ptr<EncryptionGate> open_encryption_gate(const metad::MetadConfig& config) {
+    auto gate =
+        std::make_shared<EncryptionGate>(metad_name(config.node_id), config.require_encryption);
+    gate->inspect_host(config.auth.key_file, config.log.file);
+    return gate;
+}
+
 // Waits as long as the disk has no room, or is not the right one.
 Status start_when_possible(const metad::MetadEnv& env,
                            RealLoop& loop,
@@ -135,6 +142,7 @@ int main(int argc, char** argv) {
     };
     metad::MetadEnv env{
         loop, files, transport, system_random(), "", false, fail, end_now, &side, &http, *keys};
+    env.encryption = open_encryption_gate(program.config());
     std::unique_ptr<metad::MetadServer> server;
     const Status started = start_when_possible(env, loop, program.config(), &server);
     if (!started.is_ok()) {

@@ -46,6 +46,7 @@ Json shared_keys(const MetadConfig& config) {
                  {"node_timeout", config.node_timeout / kMillisecond},
                  {"recovery_rate_mbps", config.recovery_rate_mbps},
                  {"vip_address", config.vip_address.empty() ? "none" : config.vip_address}};
+    if (config.require_encryption) keys.set("require_encryption", true);
     return config.grow_replicas ? keys.set("grow_replicas", true) : keys;
 }
 
@@ -228,7 +229,8 @@ void Replica::open_admin() {
         backup::Metad{
             place_.loop, *raft_, *state_, config_.node_id, place_.cluster->state, place_.group},
         env_.fs,
-        env_.side);
+        env_.side,
+        env_.encryption);
     admin_->use(*backups_);
     if (is_first) {
         const uint64_t start = shelter_.prng.fork("history").next();

@@ -24,6 +24,13 @@ constexpr Nanos kLookForVipEvery = 200 * kMillisecond;
 // Two WALs of a checkpoint, two segments of the Raft log; of a small disk a quarter.
 constexpr uint64_t kKeptBytes = 2 * kCheckpointBytes + 2 * kRaftSegmentBytes;
 
+Json describe_encryption(const EncryptionGate& gate, const std::string& data_dir) {
+    const std::vector<std::string>& places = gate.plain_places();
+    return {{"required", gate.is_required()},
+            {"data_dir", Json::unless_empty(gate.last_result(data_dir))},
+            {"plain_places", std::vector<Json>(places.begin(), places.end())}};
+}
+
 }  // namespace
 
 MetadServer::MetadServer(const MetadEnv& env, const MetadConfig& config)
@@ -161,6 +168,7 @@ Hello MetadServer::own_hello() const {
 }
 
 Status MetadServer::start(const std::function<void()>& free_port) {
+    LFS_TRY(env_.encryption->check(config_.data_dir));
     auto lock = consensus::lock_data_dir(files_, config_.data_dir);
     if (!lock) return explain_unwritable(lock.status());
     lock_ = std::move(*lock);
@@ -189,6 +197,7 @@ Status MetadServer::start(const std::function<void()>& free_port) {
     volumes_ = std::make_unique<Volumes>(
         shelter, *lanes_, *first_, std::bind_front(&MetadServer::door, this));
     first_->admin().here().volumes = volumes_.get();
+    first_->admin().here().encryption = describe_encryption(*env_.encryption, config_.data_dir);
     set_exports(config_.exports);
     free_port();
     LFS_TRY(listen());

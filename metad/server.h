@@ -14,6 +14,7 @@
 
 #include "common/base/prng.h"
 #include "common/env/ballasted_files.h"
+#include "common/env/encryption_gate.h"
 #include "common/env/side_work.h"
 #include "common/env/transport.h"
 #include "metad/config.h"
@@ -56,6 +57,7 @@ struct MetadEnv {
     SideWork* side = nullptr;  // null: long work is done on the loop
     HttpCompanion* http = nullptr;
     std::shared_ptr<auth::ClusterKeys> keys = {};  // those of the transport; null: in clear
+    std::shared_ptr<EncryptionGate> encryption = std::make_shared<EncryptionGate>();
 };
 
 class MetadServer {
@@ -67,7 +69,8 @@ public:
 
     // config: the data directory is foreign, an address cannot be listened on. corrupt: damage.
     // nospc: the disk is full, and this can begin as soon as there is room.
-    // again: the directory has another history, and this can begin once the right disk is mounted.
+    // again: the directory has another history or lacks the required encryption, and this can begin
+    // once the right disk is mounted.
     // `free_port` is called before it listens.
     Status start(const std::function<void()>& free_port = [] {});
     // Before a clean stop at a host shutdown: see common/admin/shutdown_wait.h.

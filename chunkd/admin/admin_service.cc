@@ -61,6 +61,12 @@ uint64_t repaired_blocks(Here& here) {
     return count;
 }
 
+Json encryption_json(const EncryptionGate& gate) {
+    const std::vector<std::string>& places = gate.plain_places();
+    return {{"required", gate.is_required()},
+            {"plain_places", std::vector<Json>(places.begin(), places.end())}};
+}
+
 void status(Here& here, const ApiRequest&, const ApiDone& done) {
     const store::ChunkStore& store = here.driver->store();
     std::vector<Json> disks;
@@ -77,6 +83,7 @@ void status(Here& here, const ApiRequest&, const ApiDone& done) {
              {"free_bytes", disk.space.free_bytes},
              {"chunks", disk.chunks},
              {"error", Json::unless_empty(disk.reason)},
+             {"encryption", disk_encryption(here, disk)},
              {"file_system",
               good && disk.file_system != 0 ? Json(std::to_string(disk.file_system)) : Json()}});
     }
@@ -93,6 +100,7 @@ void status(Here& here, const ApiRequest&, const ApiDone& done) {
                      {"is_open", here.is_open},
                      {"key_generation", here.keys ? Json(here.keys->current().generation) : Json()},
                      {"settings", here.settings()},
+                     {"encryption", encryption_json(*here.encryption)},
                      {"chunks", store.chunk_count()},
                      {"bad_blocks", bad.size()},
                      {"first_bad_blocks", first_bad},

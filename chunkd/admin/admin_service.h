@@ -10,6 +10,7 @@
 #include "common/admin/asker.h"
 #include "common/admin/shutdown_wait.h"
 #include "common/auth/keyrings.h"
+#include "common/env/encryption_gate.h"
 #include "common/env/http_companion.h"
 #include "common/env/request_stats.h"
 
@@ -28,6 +29,7 @@ struct Here {
     std::function<replication::Driver*(uint32_t group)> driver_of = {};
     std::function<Json()> settings = [] { return Json(); };
     const auth::Keyring* keys = nullptr;  // null: authentication is disabled
+    std::shared_ptr<const EncryptionGate> encryption = {};
     // Null until it has registered, and when it stops.
     replication::Driver* driver = nullptr;
     Upkeep* upkeep = nullptr;

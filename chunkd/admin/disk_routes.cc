@@ -9,12 +9,13 @@
 namespace lumeofs::chunkd {
 namespace {
 
-Json disk_json(const ManagedDisk& disk) {
+Json disk_json(const Here& here, const ManagedDisk& disk) {
     const store::DiskSpaceInfo& space = disk.info.space;
     return {{"path", disk.dir},
             {"uuid", disk.info.removed ? Json() : Json(disk.info.uuid)},
             {"state", disk.state},
             {"class", Json::unless_empty(disk.info.storage_class.text())},
+            {"encryption", disk_encryption(here, disk.info)},
             {"slow", disk.info.slow},
             {"chunks", disk.info.chunks},
             {"used_bytes", space.used_bytes},
@@ -39,7 +40,7 @@ Json disks_json(Here& here) {
     task.per_second = moves.chunks_per_second;
     task.bytes_per_second = moves.bytes_per_second;
     std::vector<Json> disks;
-    for (const ManagedDisk& disk : here.disks->disks()) disks.push_back(disk_json(disk));
+    for (const ManagedDisk& disk : here.disks->disks()) disks.push_back(disk_json(here, disk));
     return task.json().merge({{"id", here.name}, {"disks", disks}});
 }
 
@@ -71,6 +72,11 @@ Result<StorageClass> assigned_class(const std::string& name) {
 }
 
 }  // namespace
+
+Json disk_encryption(const Here& here, const store::DiskInfo& disk) {
+    if (disk.missing || disk.removed) return {};  // the test has seen only its mount point
+    return Json::unless_empty(here.encryption->last_result(disk.dir));
+}
 
 void list_disks(Here& here, const ApiRequest&, const ApiDone& done) {
     done({200, disks_json(here)});

@@ -10,12 +10,17 @@ Result<bool> holds_store(FileSystem& fs, const std::string& dir) {
     return fs.exists(dir + "/store/identity");
 }
 
-Status check_candidate(FileSystem& fs, const NodeIdentity& identity, const DiskCandidate& disk) {
+Status check_candidate(FileSystem& fs,
+                       EncryptionGate& encryption,
+                       const NodeIdentity& identity,
+                       const DiskCandidate& disk) {
     using enum DiskCandidate::Contents;
     const std::string parent = parent_dir(disk.dir);
     LFS_ASSIGN(const bool has_parent, fs.exists(parent));
     if (!has_parent)
         return Status(Errc::noent, parent + " does not exist on this server: mount the disk there");
+    const Status allowed = encryption.check(disk.dir);
+    LFS_TRY(allowed.code() == Errc::again ? Status(Errc::conflict, allowed.text()) : allowed);
     LFS_ASSIGN(const bool exists, fs.exists(disk.dir));
     LFS_ASSIGN(const bool is_used, holds_store(fs, disk.dir));
     if (is_used && disk.expected == empty) {

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "chunkd/service/identity.h"
+#include "common/env/encryption_gate.h"
 #include "common/env/own_file_system.h"
 
 namespace lumeofs::chunkd {
@@ -21,6 +22,9 @@ struct DiskCandidate {
 
 Result<bool> holds_store(FileSystem& fs, const std::string& dir);
 // Creates the directory if all else is in order. Errc::acces: only that has failed.
-Status check_candidate(FileSystem& fs, const NodeIdentity& identity, const DiskCandidate& disk);
+Status check_candidate(FileSystem& fs,
+                       EncryptionGate& encryption,
+                       const NodeIdentity& identity,
+                       const DiskCandidate& disk);
 
 }  // namespace lumeofs::chunkd

@@ -248,8 +248,8 @@ void DiskManager::add_now(DiskCandidate candidate,
     };
     const std::shared_ptr<NodeIdentity> identity = parts_.identity.detached();
     on_worker(
-        [identity, candidate, &fs = parts_.fs] {
-            return check_candidate(fs, *identity, candidate);
+        [identity, candidate, gate = parts_.encryption, &fs = parts_.fs] {
+            return check_candidate(fs, *gate, *identity, candidate);
         },
         on_success(done, [=, this] { enqueue(orders_, make_way, on_success(done, open_it)); }));
 }
@@ -424,7 +424,7 @@ void DiskManager::balance(bool on, const Done& done) {
 
 void DiskManager::watch() {
     for (const ManagedDisk& disk : disks()) {
-        if (disk.info.missing) probe(disk.dir);
+        if (disk.info.missing) probe(disk.dir, !disk.info.has_uuid());
     }
     if (!orders_.empty()) return;
     const Order finish_work = [this](const Done& ended) {
@@ -443,14 +443,16 @@ void DiskManager::watch() {
     });
 }
 
-void DiskManager::probe(const std::string& dir) {
+void DiskManager::probe(const std::string& dir, bool is_new) {
     Probe& state = probes_[dir];
     if (loop_.now() < state.not_before || std::exchange(state.running, true)) return;
-    const auto look = [dir, removed = file_.removed_uuids, &fs = parts_.fs] {
-        if (store::holds_one_of(fs, dir + "/store", removed)) return Status(Errc::noent);
-        const Result<bool> is_mounted = holds_store(fs, dir);
-        return is_mounted && *is_mounted ? ok_status() : Status(Errc::noent);
-    };
+    const auto look =
+        [dir, is_new, removed = file_.removed_uuids, gate = parts_.encryption, &fs = parts_.fs] {
+            if (store::holds_one_of(fs, dir + "/store", removed)) return Status(Errc::noent);
+            const Result<bool> is_mounted = holds_store(fs, dir);
+            return is_mounted && (*is_mounted || is_new) ? gate->check(dir + "/store")
+                                                         : Status(Errc::noent);
+        };
     const auto is_missing = [this, dir] {
         const Result<ManagedDisk> disk = find(dir);
         return disk && disk->info.missing;

@@ -35,6 +35,7 @@ public:
         FileSystem& fs;
         store::ChunkStore& store;
         NodeIdentity& identity;
+        std::shared_ptr<EncryptionGate> encryption;
         Prng prng;
         Task disks_changed;
         Task chunks_changed;  // see store::DiskSet
@@ -85,7 +86,7 @@ private:
     void detach(const ManagedDisk& disk, const Done& done);
     void close_disk(const ManagedDisk& disk, const Task& done);
     void watch();
-    void probe(const std::string& dir);
+    void probe(const std::string& dir, bool is_new);
 
     Parts parts_;
     OwnLoop loop_;

@@ -48,6 +48,9 @@ struct StoreOptions {
     std::string record_path;
     // UUIDs. At a start, a directory with such a disk counts as one whose disk is not mounted.
     std::set<std::string> removed_disks;
+    // Asked before the first write to a directory, also on a worker. Errc::again: its disk counts
+    // as not mounted.
+    std::function<Status(const std::string& dir)> check_dir;
     uint64_t wal_max_size = uint64_t{256} << 20;
     uint64_t wal_segment_size = uint64_t{16} << 20;  // made when needed, then recycled
     // A checkpoint starts when this much of the log is live; 0 = a quarter of wal_max_size.

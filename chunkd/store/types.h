@@ -248,6 +248,9 @@ struct DiskInfo {
     Nanos scrubbed_at = 0;        // wall clock at the end of the last complete scrub; 0 = never
     uint64_t scrubbed_bytes = 0;  // since the start
     StorageClass storage_class = {};  // 0: neither set nor detected
+
+    // False for a new directory that is missing because StoreOptions::check_dir has refused it.
+    bool has_uuid() const { return uuid.find_first_not_of('0') != uuid.npos; }
 };
 
 // The work of a disk in one direction. The time of writes is that of a batch with its sync.

@@ -36,7 +36,10 @@ Result<Found> read_disks(FileSystem& fs, const chunkd::ChunkdConfig& config) {
     RealLoop loop;
     NngTransport unused(loop);
     const auto read = [&]() -> Result<Found> {
-        chunkd::ChunkdServer server({loop, fs, unused, system_random(), {}}, config);
+        chunkd::ChunkdEnv env{loop, fs, unused, system_random(), {}};
+        env.encryption = std::make_shared<EncryptionGate>(chunkd_name(config.node_id),
+                                                          config.require_encryption);
+        chunkd::ChunkdServer server(env, config);
         LFS_TRY(server.open_disks());
         store::ChunkStore* store = server.store();
         if (store == nullptr) return Status(Errc::noent, "it belongs to no cluster");

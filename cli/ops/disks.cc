@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::string_view kDiskColumns =
     "DISK=path STATE=state CHUNKS=chunks USED=used_bytes FREE=free_bytes TOTAL=total_bytes "
-    "CLASS=class";
+    "CLASS=class ENCRYPTION=encryption";
 
 std::vector<Json> disk_rows(const Json& server) {
     std::vector<Json> disks = server["disks"].items();

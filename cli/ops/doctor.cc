@@ -7,6 +7,7 @@
 #include <set>
 
 #include "cli/dev_advice.h"
+#include "cli/encryption.h"
 #include "cli/ops/ops.h"
 
 namespace lumeofs::cli {
@@ -233,6 +234,7 @@ int doctor(Call& call) {
     try_links(call, visit);
     probe_disks(call, visit);
     look_at_disks(visit);
+    for (const Json& one : encryption_findings(visit.nodes)) visit.findings.push_back(one);
     look_at_hosts(visit);
     look_at_releases(visit);
     look_at_vip(call, visit);

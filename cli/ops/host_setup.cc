@@ -34,6 +34,7 @@ constexpr uint16_t kChunkdPort = 10101;
 constexpr uint16_t kMetadPortsTried = 16;
 constexpr Nanos kSetupPatience = 60 * kSecond;
 constexpr Nanos kSilentPatience = 8 * kSecond;
+constexpr uint64_t kFirstTrashDays = 1, kFirstBackupDays = 7;
 
 bool has_key_of(Role role) { return !check_absent(auth::key_file_of(role)).is_ok(); }
 uint16_t usual_port(Role role) { return role == Role::metad ? kMetadPort : kChunkdPort; }
@@ -84,6 +85,19 @@ Status check_outside_sandbox(const std::string& dir) {
     return ok_status();
 }
 
+// A restore from a directory refuses to choose between clusters.
+void warn_of_earlier_backups() {
+    std::error_code error;
+    for (std::filesystem::directory_iterator at(kBackupDirectory, error), end; !error && at != end;
+         at.increment(error)) {
+        if (at->path().extension() != ".lfsbackup") continue;
+        return fmt::print(stderr,
+                          "lumeofs: {} has backups of an earlier cluster. Move them away on each "
+                          "host, or a restore will need the name of a file\n",
+                          kBackupDirectory);
+    }
+}
+
 Result<auth::Token> token_of(const Json& made) {
     return auth::parse_token(auth::without_metads(made["token"].text()));
 }
@@ -119,6 +133,7 @@ public:
 private:
     Status plan_metad(const Json& offer);
     Status plan_daemon(Role role) const;
+    Status plan_encryption(Role role) const;
     std::vector<std::string> data_dirs(Role role) const;
     Result<HostDaemon> start(Role role) const;
     Result<Json> ask(const std::string& what, const ApiRequest& request);
@@ -126,6 +141,7 @@ private:
     Status enter_group();
     Status bring_up_chunkd();
     Status give_mount_key();
+    Result<std::string> set_safe_defaults();
 
     std::string metad_address() const { return format("{}:{}", address_, metad_port_); }
     bool replaces() const { return !call_["replace"].is_null(); }
@@ -138,6 +154,7 @@ private:
     const Role role_;  // of the token
     std::string address_;
     uint16_t metad_port_ = kMetadPort;
+    bool requires_encryption_ = false;
     std::optional<AdminClient> admin_;  // with a metad
 };
 
@@ -165,7 +182,7 @@ Status HostSetup::plan_daemon(Role role) const {
         LFS_TRY(check_absent(config_file_of(role, kEtc)));
     }
     // It may run already, also one that has come back empty.
-    if (has_key_of(role)) return ok_status();
+    if (has_key_of(role)) return plan_encryption(role);
     LFS_TRY(check_can_listen(address_, role == Role::metad ? metad_port_ : kChunkdPort));
     const std::vector<std::string> dirs = data_dirs(role);
     const bool is_named = role == Role::chunkd && !call_["disks"].is_null();
@@ -181,7 +198,21 @@ Status HostSetup::plan_daemon(Role role) const {
         if (!std::filesystem::is_empty(dir, absent) && !absent)
             return wrong_setup(dir + " is not empty. Move it away before setting up a new server");
     }
+    LFS_TRY(plan_encryption(role));
     return is_named && !call_["anyway"].flag() ? check_disks_mounted(dirs) : ok_status();
+}
+
+Status HostSetup::plan_encryption(Role role) const {
+    if (!requires_encryption_) return ok_status();
+    for (const std::string& dir : data_dirs(role)) LFS_TRY(check_encrypted(dir));
+    // Only `init` knows where the backups will go.
+    if (role != Role::metad || !call_["require_encryption"].flag() || call_["no_backups"].flag())
+        return ok_status();
+    Status backups = check_encrypted(std::string(kBackupDirectory));
+    if (backups.is_ok()) return backups;
+    return wrong_setup(
+        format("{}\nBackups would go there. To schedule them elsewhere later, add --no-backups",
+               backups.text()));
 }
 
 Status HostSetup::plan_metad(const Json& offer) {
@@ -216,6 +247,10 @@ Status HostSetup::plan(const Json& offer, const std::string& peer) {
     const bool goes_on = is_setup_unfinished() && has_key_of(role_);
     LFS_ASSIGN(address_,
                goes_on ? configuration_of(role_)["address"].text() : address_of(call_, peer));
+    const Json cluster = goes_on && offer.is_null() ? configuration_of(role_) : offer;
+    requires_encryption_ = cluster["require_encryption"].flag();
+    if (call_["require_encryption"].flag() && !std::exchange(requires_encryption_, true) && goes_on)
+        return wrong_setup("this setup began without --require-encryption: see docs/ENCRYPTION.md");
     if (is_loopback(address_ + ":0")) {
         return wrong_setup(format(
             "other hosts cannot reach {}: give --address. For a test cluster: lumeofs dev up",
@@ -243,6 +278,11 @@ Status HostSetup::write(const Enrolment& daemon) const {
     const std::vector<std::string> dirs = data_dirs(daemon.role);
     for (const std::string& dir : dirs) LFS_TRY(make_daemons_directory(dir, 0700));
     LFS_TRY(make_daemons_directory(std::string(kLogDirectory), 0750));
+    // Also for a metad that joins, which follows the schedule of the cluster.
+    if (is_metad && !call_["no_backups"].flag()) {
+        ignore(make_daemons_directory(std::string(kBackupDirectory), 0750),
+               "if backups go there, BACKUP_FAILED gives the reason");
+    }
     const NodeId node{daemon.node.number()};
     // A metad that is replaced on its own host keeps its other settings.
     Json config =
@@ -252,6 +292,7 @@ Status HostSetup::write(const Enrolment& daemon) const {
         config.set("log", {{"file", format("{}/{}.log", kLogDirectory, name)}});
     config.set("data_dir",
                is_metad ? Json(dirs[0]) : Json(std::vector<Json>(dirs.begin(), dirs.end())));
+    if (requires_encryption_) config.set("require_encryption", true);
     if (!is_metad) config.set("metads_file", metads_file(kEtc));
     if (is_metad) {
         const std::string peers = format("{}/peers", kEtc);
@@ -362,6 +403,37 @@ Status HostSetup::give_mount_key() {
     return auth::write_key_file(auth::key_file_of(Role::client), {key});
 }
 
+// Both are stored in the cluster, so they cover later volumes and metads. Returns what to print.
+Result<std::string> HostSetup::set_safe_defaults() {
+    std::string text = "\nThe trash is off: a removed file is gone at once.\n";
+    if (!call_["no_trash"].flag()) {
+        const ApiRequest trash{"PUT", "/cluster/config/trash_days", {{"value", kFirstTrashDays}}};
+        LFS_TRY(ask("cannot turn on the trash", trash).status());
+        text = format(
+            "\nRemoved files stay in the trash for {}. To change that: lumeofs config set "
+            "trash_days DAYS\n",
+            count_text(kFirstTrashDays, "day"));
+    }
+    if (call_["no_backups"].flag()) return text + "The metadata is not backed up.\n";
+    const Json schedule = {{"to", kBackupDirectory}, {"keep", format("{}d", kFirstBackupDays)}};
+    LFS_TRY(ask("cannot schedule backups", {"PUT", "/backup/schedule", schedule}).status());
+    const auto own = [this] { return admin_->ask(metad_address(), {"GET", "/backup"}); };
+    const auto has_ended = [](const Json& now) {
+        return !now["backup"]["file"].is_null() || !now["backup"]["trouble"].is_null();
+    };
+    LFS_ASSIGN(const Json first, insist("the first backup has not ended", own, has_ended));
+    text += format(
+        "Each metadata server writes a daily backup to {} and keeps it for {}.\n"
+        "A restore also needs {}: save a copy on another machine.\n",
+        kBackupDirectory,
+        count_text(kFirstBackupDays, "day"),
+        auth::key_file_of(Role::metad));
+    if (const Json trouble = first["backup"]["trouble"]; !trouble.is_null())
+        text +=
+            format("The first backup failed, and is retried every minute: {}\n", trouble.text());
+    return text;
+}
+
 // `metads`: the others; none for the first.
 Status HostSetup::bring_up(const std::vector<std::string>& metads) {
     if (role_ == Role::chunkd) return bring_up_chunkd();
@@ -430,6 +502,10 @@ Result<Json> HostSetup::report(bool is_first) {
                 ? "Not fault-tolerant until 3 hosts have joined.\n"
                 : format("The cluster has {} voting metadata servers.\n", voters.size());
     if (is_first) {
+        LFS_ASSIGN(const std::string defaults, set_safe_defaults());
+        text += defaults;
+        out.set("trash_days", call_["no_trash"].flag() ? 0 : kFirstTrashDays);
+        out.set("backups", call_["no_backups"].flag() ? Json() : Json(kBackupDirectory));
         const Json wanted = {{"role", "metad"}, {"uses", 2}};
         LFS_ASSIGN(const Json made, ask("cannot create a token", {"POST", "/tokens", wanted}));
         out.set("join", "lumeofs join " + made["token"].text());
@@ -479,6 +555,7 @@ Result<Json> found_on_host(Call& call) {
     }
     HostSetup setup(call, Role::metad);
     LFS_TRY(setup.plan({}, ""));
+    if (!goes_on && !call["no_backups"].flag()) warn_of_earlier_backups();
     if (!goes_on) LFS_TRY(setup.write({Role::metad, {auth::new_cluster_key()}, 1}));
     return finish_host(setup, {});
 }

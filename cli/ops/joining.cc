@@ -67,10 +67,11 @@ Result<bool> wants_files_only(Call& call, const std::string& etc, Role role) {
 // The files of one daemon. All that can be refused is, before a token is used up.
 struct Daemon {
     std::string etc, config_file;
+    bool requires_encryption = false;
     std::string address = {}, data_dir = {};  // "": it has a configuration already
 
-    static Result<Daemon> plan(Call& call, const std::string& etc, Role role) {
-        Daemon daemon{etc, config_file_of(role, etc)};
+    static Result<Daemon> plan(Call& call, const std::string& etc, Role role, bool is_encrypted) {
+        Daemon daemon{etc, config_file_of(role, etc), is_encrypted};
         LFS_TRY(check_absent(auth::key_file_of(role, etc)));
         const std::string by_name =
             etc + "/" + chunkd_name(NodeId{call["node"].number()}) + ".json";
@@ -79,6 +80,7 @@ struct Daemon {
         LFS_ASSIGN(daemon.address, address_of(call, ""));
         daemon.data_dir = call["data"].is_null() ? format("{}/{}", kDataDirectory, role_name(role))
                                                  : absolute_path(call["data"].text());
+        if (is_encrypted) LFS_TRY(check_encrypted(daemon.data_dir));
         LFS_TRY(make_daemons_directory(daemon.data_dir, 0700));
         return daemon;
     }
@@ -90,11 +92,15 @@ struct Daemon {
         if (address.empty()) {
             LFS_TRY(write_daemon_files(given, etc, {}));
             return format(
-                "Wrote {0}. The configuration of the {1} needs \"auth\": {{\"key_file\": \"{0}\"}}",
+                "Wrote {0}. The configuration of the {1} needs \"auth\": {{\"key_file\": "
+                "\"{0}\"}}{2}",
                 key_file,
-                name);
+                name,
+                requires_encryption ? " and \"require_encryption\": true" : "");
         }
-        LFS_TRY(write_daemon_files(given, etc, given.config(address).set("data_dir", data_dir)));
+        Json config = given.config(address).set("data_dir", data_dir);
+        if (requires_encryption) config.set("require_encryption", true);
+        LFS_TRY(write_daemon_files(given, etc, config));
         return format("Wrote {}. Start: lumeofs-{} -config {}", key_file, name, config_file);
     }
 };
@@ -120,16 +126,21 @@ Result<Json> init(Call& call) {
     if (!files_only) return found_on_host(call);
     LFS_TRY(check_absent(auth::key_file_of(Role::metad, etc)));
     LFS_TRY(check_absent(auth::key_file_of(Role::admin, etc)));
-    Daemon metad{etc, ""};
+    Daemon metad{etc, "", call["require_encryption"].flag()};
     if (is_new) {
-        LFS_ASSIGN(metad, Daemon::plan(call, etc, Role::metad));
+        LFS_ASSIGN(metad, Daemon::plan(call, etc, Role::metad, metad.requires_encryption));
     }
     LFS_ASSIGN(const auth::Token key, new_cluster_key(call));
     LFS_ASSIGN(const std::string next, metad.write({Role::metad, {key}, 1}));
     LFS_TRY(write_first_admin({key}, etc));
     if (!is_new) note_metads(etc, call.admin().metads());
     if (!metad.address.empty()) note_metads(etc, *parse_metads(metad.address));
-    return saying(next + "\nThen, for chunk servers: lumeofs token create --role chunkd --uses 3");
+    std::string text = next;
+    if (is_new && !call["no_trash"].flag())
+        text += "\nThen turn on the trash: lumeofs config set trash_days 1";
+    if (is_new && !call["no_backups"].flag())
+        text += "\nThen schedule backups: lumeofs backup schedule --to DIR";
+    return saying(text + "\nThen, for chunk servers: lumeofs token create --role chunkd --uses 3");
 }
 
 Result<Json> join_daemon(Call& call, const std::string& etc, const Invitation& invitation) {
@@ -140,7 +151,8 @@ Result<Json> join_daemon(Call& call, const std::string& etc, const Invitation& i
     const Role role = offer["role"].text() == "metad" ? Role::metad : Role::chunkd;
     LFS_ASSIGN(const bool files_only, wants_files_only(call, etc, role));
     if (!files_only) return join_with_host(call, invitation, offer);
-    LFS_ASSIGN(const Daemon daemon, Daemon::plan(call, etc, role));
+    LFS_ASSIGN(const Daemon daemon,
+               Daemon::plan(call, etc, role, offer["require_encryption"].flag()));
     if (role == Role::chunkd && daemon.address.empty() && call["node"].is_null())
         return wrong_setup(daemon.config_file + " already exists: give its node_id with --node N");
     LFS_ASSIGN(const Enrolment given,

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "cli/dev_advice.h"
+#include "cli/encryption.h"
 #include "cli/ops/ops.h"
 #include "cli/process.h"
 #include "common/admin/problem_table.h"
@@ -114,7 +115,8 @@ std::string status_text(const Json& status) {
                   part("chunkds"),
                   size_text(space["usable_free_bytes"].number()),
                   size_text(space["usable_bytes"].number())) +
-           gateways_text(status) + classes_text(space["classes"].items()) + kept_text(status);
+           gateways_text(status) + classes_text(space["classes"].items()) +
+           encryption_text(status) + kept_text(status);
 }
 
 ApiAnswer ask_status(Call& call) {

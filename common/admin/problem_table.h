@@ -288,6 +288,14 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "Blocks on a disk fail their checksums and have not yet been repaired from another replica.",
      "Reads use other replicas. Reading a block that is corrupt in all replicas fails with EIO.",
      "`lumeofs scrub start NODE` verifies the whole server. Replace the disk if this recurs."},
+    {"DISK_UNENCRYPTED",
+     Severity::warning,
+     Concern::advice,
+     "A server has require_encryption, but a data, metadata or backup directory is on neither "
+     "dm-crypt nor fscrypt, and no file named ENCRYPTED declares its disk encrypted.",
+     "A server without the setting writes plain data there. One with it refuses the directory.",
+     "Unlock and mount the disk, or move the data to an encrypted one and set require_encryption "
+     "in that server's file. See docs/ENCRYPTION.md."},
     {"DISK_SLOW",
      Severity::warning,
      Concern::advice,

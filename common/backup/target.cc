@@ -11,8 +11,10 @@
 #include "common/env/mount_table.h"
 
 namespace lumeofs::backup {
+namespace {
 
-Status check_target(const std::string& dir, const std::function<std::string()>& cluster_id) {
+Status check_outside_cluster(const std::string& dir,
+                             const std::function<std::string()>& cluster_id) {
     std::error_code error;
     const std::string resolved = std::filesystem::weakly_canonical(dir, error);
     const std::vector<HostMount> table = read_mount_table();
@@ -29,6 +31,16 @@ Status check_target(const std::string& dir, const std::function<std::string()>& 
                               dir,
                               mount,
                               is_named ? "" : ". If that is another cluster, remount it"));
+}
+
+}  // namespace
+
+Status check_target(const std::string& dir,
+                    const std::function<std::string()>& cluster_id,
+                    EncryptionGate* encryption) {
+    LFS_TRY(check_outside_cluster(dir, cluster_id));
+    const Status allowed = encryption == nullptr ? ok_status() : encryption->check(dir);
+    return allowed.code() == Errc::again ? Status(Errc::inval, allowed.text()) : allowed;
 }
 
 }  // namespace lumeofs::backup

@@ -6,11 +6,15 @@
 #include <string>
 
 #include "common/base/result.h"
+#include "common/env/encryption_gate.h"
 
 namespace lumeofs::backup {
 
 // Errc::inval if `dir`, which need not exist, is on a mount of the cluster with this ID. A mount
 // of an earlier release does not name its cluster, and counts as this one.
-Status check_target(const std::string& dir, const std::function<std::string()>& cluster_id);
+// A metad also gives its `encryption`, which the directory must pass.
+Status check_target(const std::string& dir,
+                    const std::function<std::string()>& cluster_id,
+                    EncryptionGate* encryption = nullptr);
 
 }  // namespace lumeofs::backup

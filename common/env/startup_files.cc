@@ -176,6 +176,10 @@ Status StartupFiles::sync_dir(const std::string& dir) {
     return disk ? disk->run(sync, true) : sync();
 }
 
+Result<Encryption> StartupFiles::encryption(const std::string& dir) {
+    return run(dir, [=] { return detect_encryption(dir); });
+}
+
 Result<DiskSpace> StartupFiles::space(const std::string& dir) {
     return run(dir, [=, &fs = below_] { return fs.space(dir); });
 }

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "common/env/encryption_detection.h"
 #include "common/env/file_system.h"
 #include "common/env/io_workers.h"
 
@@ -24,6 +25,7 @@ public:
     StartupFiles(FileSystem& below, const std::vector<std::string>& dirs, Nanos limit = kLimit);
     ~StartupFiles() override;
     void end_startup();
+    Result<Encryption> encryption(const std::string& dir);  // detect_encryption, with the limit
 
     Result<std::unique_ptr<File>> open(const std::string& path,
                                        const OpenOptions& options) override;

@@ -53,6 +53,7 @@ struct Here {
     backup::Keeper* backups = nullptr;
     OwnVolumes* volumes = nullptr;     // of group 0
     std::string history_trouble = {};  // why history_file cannot be written
+    Json encryption = {};              // of group 0, as tested at the start
 
     uint32_t group() const { return service.settings().group; }
     NodeId self() const { return service.settings().self; }

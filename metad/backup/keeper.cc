@@ -18,8 +18,11 @@ constexpr Nanos kStreamPatience = 20 * kSecond;
 
 }  // namespace
 
-Keeper::Keeper(const Metad& metad, FileSystem& fs, SideWork* side)
-    : loop_(metad.loop), metad_(metad), fs_(fs), side_(side) {
+Keeper::Keeper(const Metad& metad,
+               FileSystem& fs,
+               SideWork* side,
+               std::shared_ptr<EncryptionGate> encryption)
+    : loop_(metad.loop), metad_(metad), fs_(fs), side_(side), encryption_(std::move(encryption)) {
     read_schedule();
 }
 
@@ -32,6 +35,8 @@ Json Keeper::status() const {
             {"is_late",
              schedule_ && (has_looked_ || aside_ || !trouble_.empty()) &&
                  loop_.wall_now() - last > kLateAfter},
+            {"encryption",
+             Json::unless_empty(schedule_ ? encryption_->last_result(schedule_->to) : "")},
             {"trouble", Json::unless_empty(trouble_)}};
 }
 
@@ -146,8 +151,9 @@ void Keeper::note_scheduled(const Stored& file) {
 void Keeper::look_into_folder() {
     const auto files = std::make_shared<std::vector<Stored>>();
     const auto cluster = [row = metad_.state.cluster()] { return cluster_id_text(row); };
-    const auto list = [&fs = fs_, dir = schedule_->to, cluster, files]() -> Status {
-        LFS_TRY(check_target(dir, cluster));
+    const auto list =
+        [&fs = fs_, dir = schedule_->to, gate = encryption_, cluster, files]() -> Status {
+        LFS_TRY(check_target(dir, cluster, gate.get()));
         LFS_TRY(fs.make_dirs(dir));
         LFS_ASSIGN(*files, list_folder(fs, dir));
         return {};
@@ -180,8 +186,10 @@ Status Keeper::write_to(const std::string& dir) {
 void Keeper::begin(Job job) {
     job_ = std::move(job);
     const auto cluster = [row = metad_.state.cluster()] { return cluster_id_text(row); };
-    aside([dir = job_->dir, cluster] { return check_target(dir, cluster); },
-          [this](const Status& status) { status.is_ok() ? open_source() : end(status); });
+    const auto check = [dir = job_->dir, gate = encryption_, cluster] {
+        return check_target(dir, cluster, gate.get());
+    };
+    aside(check, [this](const Status& status) { status.is_ok() ? open_source() : end(status); });
 }
 
 void Keeper::open_source() {

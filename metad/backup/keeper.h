@@ -12,6 +12,7 @@
 #pragma once
 
 #include "common/base/lifetime.h"
+#include "common/env/encryption_gate.h"
 #include "common/env/own_loop.h"
 #include "common/env/side_work.h"
 #include "metad/backup/schedule.h"
@@ -22,7 +23,10 @@ namespace lumeofs::backup {
 class Keeper {
 public:
     // `side` may be null.
-    Keeper(const Metad& metad, FileSystem& fs, SideWork* side);
+    Keeper(const Metad& metad,
+           FileSystem& fs,
+           SideWork* side,
+           std::shared_ptr<EncryptionGate> encryption);
 
     void tick();                              // every beat
     Status write_to(const std::string& dir);  // begins a full one; busy: another is under way
@@ -73,6 +77,7 @@ private:
     const Metad metad_;
     FileSystem& fs_;
     SideWork* const side_;
+    const std::shared_ptr<EncryptionGate> encryption_;
     std::optional<Schedule> schedule_;
     uint64_t version_ = 0;  // of the records that it was read from
     bool is_outdated_ = false;

@@ -288,7 +288,8 @@ std::string Identity::uuid_text() const { return hex128(uuid_high, uuid_low); }
 std::string disk_record_text(const std::vector<DiskInfo>& disks) {
     std::string text;
     for (const DiskInfo& disk : disks) {
-        if (!disk.removed) text += fmt::format("disk {} {}\n", disk.uuid, disk.dir);
+        if (!disk.removed && disk.has_uuid())
+            text += fmt::format("disk {} {}\n", disk.uuid, disk.dir);
     }
     return with_sum(std::move(text));
 }
@@ -311,6 +312,10 @@ Result<ClaimedDisk> claim_dir(FileSystem& fs,
                               const std::string& dir,
                               const std::map<std::string, RecordedDisk>& record,
                               Prng& random) {
+    const Status allowed = options.check_dir ? options.check_dir(dir) : ok_status();
+    if (allowed.code() == Errc::again)
+        return Status(Errc::io, fmt::format("{}: {}", kMissing, allowed.text()));
+    LFS_TRY(allowed);
     LFS_TRY(check_mounted(fs, dir, record));
     LFS_TRY(fs.make_dirs(dir));
     ClaimedDisk disk;
@@ -355,7 +360,7 @@ Status prepare_dir(FileSystem& fs, const Identity& identity) {
 }
 
 bool same_disk(const ClaimedDisk& a, const ClaimedDisk& b) {
-    return a.identity.uuid_text() == b.identity.uuid_text();
+    return a.identity.has_uuid() && a.identity.uuid_text() == b.identity.uuid_text();
 }
 
 // A disk that the node has had, and that does not work: the others go on without it.
@@ -373,6 +378,9 @@ Result<ClaimedDisk> broken_disk(const std::string& dir,
             return broken;
         }
     }
+    // StoreOptions::check_dir has refused a new directory. It has no UUID, and is in no record.
+    if (why.text().starts_with(kMissing))
+        return ClaimedDisk{Identity{dir, 0, 0, 0, 0, {}}, nullptr, why, true};
     return why;
 }
 
@@ -396,7 +404,8 @@ Result<ClaimedDisk> missing_successor(FileSystem& fs,
                                  "or take it back with `lumeofs disk add`",
                                  kMissing,
                                  dir));
-    if (auto successor = broken_disk(dir, record, why)) return successor;
+    auto successor = broken_disk(dir, record, why);
+    if (successor && successor->identity.has_uuid()) return successor;
     LFS_ASSIGN(const Identity own, read_identity(fs, dir));
     return ClaimedDisk{own, nullptr, why, true};
 }

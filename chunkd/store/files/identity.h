@@ -37,6 +37,7 @@ struct Identity {
     bool older = false;         // in its revision, or lost: it is written when the index was read
 
     std::string uuid_text() const;
+    bool has_uuid() const { return uuid_high != 0 || uuid_low != 0; }
 };
 
 struct ClaimedDisk {

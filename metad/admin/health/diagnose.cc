@@ -8,6 +8,7 @@
 #include "metad/admin/health/chunk_problems.h"
 #include "metad/admin/health/chunk_titles.h"
 #include "metad/admin/health/deleted_data.h"
+#include "metad/admin/health/encryption.h"
 #include "metad/admin/health/host_problems.h"
 #include "metad/admin/health/quota_states.h"
 #include "metad/admin/health/storage_classes.h"
@@ -484,6 +485,7 @@ std::vector<Problem> diagnose(const Facts& facts) {
     diagnose_restore(facts, found);
     look_at_conversions(facts, found);
     diagnose_classes(facts, found);
+    diagnose_encryption(facts, found);
     look_at_places(facts, found);
     look_at_clients(facts, found);
     if (facts.is_stopped)

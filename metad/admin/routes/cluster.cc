@@ -5,6 +5,7 @@
 #include "common/base/release.h"
 #include "common/base/words.h"
 #include "metad/admin/health/capacity.h"
+#include "metad/admin/health/encryption.h"
 #include "metad/admin/health/storage_classes.h"
 #include "metad/admin/health/volume_trouble.h"
 #include "metad/admin/routes.h"
@@ -90,6 +91,7 @@ Json status_json(const Leader& leader, const Report& report) {
     out.set("volumes", facts.volumes.size() + 1);
     out.set("tolerates", {{"metads", spare}, {"chunkds", spare_chunkds(facts)}});
     out.set("tasks", tasks_json(facts));
+    out.set("encryption", encryption_json(facts));
     out.set("cluster",
             {{"id", fmt::format("{:016x}{:016x}", cluster.cluster_id_high, cluster.cluster_id_low)},
              {"release", own_release().name},
@@ -221,6 +223,7 @@ void own_status(Here& here, const ApiRequest&, const ApiDone& done) {
                       {"apart_in_generation", is_apart ? here.state.cluster().generation : Json()},
                       {"history_trouble", Json::unless_empty(here.history_trouble)},
                       {"config", here.config},
+                      {"encryption", here.encryption},
                       {"exports", export_file_json(here.service, here.consensus.status())},
                       {"settings", own_settings(here)},
                       {"request_p99_ms", as_ms(here.service.requests().lately().quantile(0.99))},

@@ -7,6 +7,7 @@
 #include "common/base/words.h"
 #include "common/wire/frame.h"
 #include "metad/admin/audit.h"
+#include "metad/admin/health/encryption.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/key_rights.h"
 #include "metad/admin/routes/managers.h"
@@ -451,6 +452,10 @@ void enrol(Office& at, const ApiRequest& request, const ApiDone& done) {
     const auth::ClusterKeys& keys = *at.leader.settings.keys;
     const Role role{found->enrols};
     Json answer = {{"role", role_name(role)}, {"metads", metads_json(at.leader)}};
+    const std::optional<Report>& report = at.health.last_report();
+    if (at.here.config["require_encryption"].flag() ||
+        (report && requires_encryption(report->facts)))
+        answer.set("require_encryption", true);
     if (!request.is_order()) return done({200, answer});
     const auto again = [=, &at] { enrol(at, request, done); };
     if (at.is_enrolling) {

@@ -54,6 +54,7 @@ def run_apart(test, keys=True, search_data=False):
     os.environ.update(LUMEOFS_METADS="10.0.1.1,10.0.1.2,10.0.1.3", no_proxy="*")
     sh(f"""ip link set lo up && ip route add local 10.0.0.0/16 dev lo && ln -s {BUILD}/bin bin
            cp -a /etc etc && rm -rf etc/lumeofs && mkdir -p etc/lumeofs log/lumeofs mnt
+           mkdir var-backups && mount --bind var-backups /var/backups
            mount --bind etc /etc && mount --bind log /var/log && ln -s /etc/lumeofs configs""")
     try:
         test(Lab(keys))

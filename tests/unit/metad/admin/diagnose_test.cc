@@ -147,6 +147,11 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
      }},
     {"TIMESTAMPS_AHEAD", [](Facts& f) { f.clock_lead = kMinute; }},
     {"CLOCK_SKEW", [](Facts& f) { f.seen["master-2"].clock_ahead = -2 * kSecond; }},
+    {"DISK_UNENCRYPTED",
+     [](Facts& f) {
+         f.seen["master-1"].status.json.set("encryption", {{"required", true}});
+         set_in_status(f, "encryption", {{"required", false}, {"data_dir", "none"}});
+     }},
     {"DISK_SLOW", [](Facts& f) { set_in_status(f, "io_latency_ms", 1'500); }},
     {"BLOCKS_CORRUPT", [](Facts& f) { set_in_status(f, "bad_blocks", 1); }},
     {"DEBUG_LOG", [](Facts& f) { set_in_status(f, "debug_log", true); }},
