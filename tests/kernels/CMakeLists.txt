@@ -8,3 +8,7 @@ foreach(series 6.1 6.12)
         tests/kernels/on-kernel ${series}
         tests/support/with-cluster --metads 1 --chunkds 1 tests/kernels/suite --ci)
 endforeach()
+set(modules loop dummy aesni_intel xts ecb algif_skcipher dm_crypt btrfs)
+list(TRANSFORM modules PREPEND --module=)
+lumeo_test(kernel_luks system LONG kernels SECONDS 400 COMMAND
+    tests/kernels/on-kernel ${modules} 6.1 tests/kernels/luks)

@@ -16,6 +16,10 @@ lumeo_cluster_test(disks 25 tests/system/disks/run SKIP a_failed_disk_is_replace
     a_hung_new_disk_blocks_nothing cloned_disks_differ_and_doctor_finds_a_dead_one)
 lumeo_cluster_test(disks_classes 15 tests/system/disks/classes)
 lumeo_cluster_test(disks_classes_long 90 LONG system tests/system/disks/classes)
+lumeo_cluster_test(disks_encryption_long 90 LONG system tests/system/disks/encryption)
+lumeo_cluster_test(disks_encryption 12 tests/system/disks/encryption
+    SKIP a_locked_disk_is_missing new_plain_disks_wait_for_encryption a_cluster_changes_over
+    btrfs_without_dev gocryptfs_on_a_mount)
 lumeo_cluster_test(disks_late_mounts 30 tests/system/disks/late_mounts)
 lumeo_cluster_test(disks_late_mounts_long 90 LONG system tests/system/disks/late_mounts --long)
 lumeo_cluster_test(disks_late_mounts_no_keys 30 LONG system tests/system/disks/late_mounts --no-keys)
