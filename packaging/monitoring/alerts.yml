@@ -5,7 +5,8 @@ groups:
   - name: lumeofs
     rules:
       - alert: LumeoFSNoLeader
-        expr: (sum(lumeofs_raft_is_leader) or vector(0)) == 0
+        # The followers vouch for a leader that cannot be scraped.
+        expr: (sum(lumeofs_raft_is_leader) or vector(0)) == 0 unless max(lumeofs_raft_has_leader) == 1
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -16,6 +17,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A chunk server is offline outside maintenance. Run lumeofs status"
+      - alert: LumeoFSNotScraped
+        # A server that the leader knows to be offline has its own problem, which can be muted.
+        expr: >-
+          up{job="lumeofs"} == 0 unless on (instance)
+          label_replace(lumeofs_target_online == 0, "instance", "$1", "target", "(.*)")
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped, so its alerts cannot fire. See the error under Targets in Prometheus"
+      - alert: LumeoFSGatewayDown
+        expr: max by (code) (lumeofs_problem{code="GATEWAY_DOWN", muted="false"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "An S3 gateway is down. Run lumeofs status"
       - alert: DiskSpaceLow
         expr: lumeofs_disk_usage_percent > 90
         for: 5m

@@ -23,6 +23,16 @@ tests:
         values: 1x20
       - series: lumeofs_problem{code="MAINTENANCE", severity="info", muted="false"}
         values: 1x20
+      - series: lumeofs_problem{code="GATEWAY_DOWN", severity="info", muted="false"}
+        values: 0x10 1x10
+      - series: up{job="lumeofs", instance="10.0.0.7:10001"}
+        values: 1x10 0x10
+      - series: lumeofs_target_online{instance="10.0.0.1:9000", target="10.0.0.7:10001"}
+        values: 1x20
+      - series: up{job="lumeofs", instance="10.0.0.8:10001"}
+        values: 0x20
+      - series: lumeofs_target_online{instance="10.0.0.1:9000", target="10.0.0.8:10001"}
+        values: 0x20
       - series: lumeofs_disk_usage_percent{node_id="datanode-1", disk="/a"}
         values: 89x10 91x10
       - series: lumeofs_api_latency_ms{node_id="master-1"}
@@ -44,6 +54,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, code: NODE_DOWN}
             exp_annotations: {summary: "A chunk server is offline outside maintenance. Run lumeofs status"}
+      - alertname: LumeoFSNotScraped
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lumeofs, instance: "10.0.0.7:10001"}
+            exp_annotations: {summary: "10.0.0.7:10001 cannot be scraped, so its alerts cannot fire. See the error under Targets in Prometheus"}
+      - alertname: LumeoFSGatewayDown
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, code: GATEWAY_DOWN}
+            exp_annotations: {summary: "An S3 gateway is down. Run lumeofs status"}
       - alertname: DiskSpaceLow
         eval_time: 16m
         exp_alerts:
@@ -79,3 +99,17 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, node_id: master-1}
             exp_annotations: {summary: "The log of master-1 is not being committed. Run lumeofs raft"}
+  # The leader cannot be scraped. After ten minutes it is gone.
+  - interval: 1m
+    input_series:
+      - series: lumeofs_raft_is_leader{node_id="master-2"}
+        values: 0x20
+      - series: lumeofs_raft_has_leader{node_id="master-2"}
+        values: 1x10 0x10
+    alert_rule_test:
+      - {alertname: LumeoFSNoLeader, eval_time: 10m, exp_alerts: []}
+      - alertname: LumeoFSNoLeader
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations: {summary: "No metadata leader: all file operations are blocked. Run lumeofs status"}
