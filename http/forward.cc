@@ -3,6 +3,7 @@
 
 #include "common/base/words.h"
 #include "common/prometheus/exposition.h"
+#include "http/owner_names.h"
 
 namespace lumeofs::http {
 
@@ -88,9 +89,14 @@ Reply Forward::ask(const ApiRequest& given, const std::string& uri) {
     if (!place) return api_error(429, "busy", "too many concurrent requests");
     ApiRequest request{given.method, given.path, {}, given.caller};
     for (const std::string& name : given.arguments.keys()) {
-        if (name != "redirect") request.arguments.set(name, given.arguments[name]);
+        if (name != "redirect" && name != "owner_names")
+            request.arguments.set(name, given.arguments[name]);
     }
-    const ApiAnswer own = admin_.ask(admin_.metads()[0], request);
+    const auto with_names = [&given](ApiAnswer answer) {
+        if (given.arguments["owner_names"].flag()) add_owner_names(&answer.json);
+        return answer;
+    };
+    const ApiAnswer own = with_names(admin_.ask(admin_.metads()[0], request));
     if (own.status == 405) return with_allowed_methods(own);
     if (request.path == "/metrics" && own.is_ok()) {
         return {200, "text/plain; version=0.0.4", exposition(own.json["items"].items())};
@@ -105,7 +111,7 @@ Reply Forward::ask(const ApiRequest& given, const std::string& uri) {
         if (!there.empty()) return moved;
     }
     Json leader;
-    const ApiAnswer answer = admin_.ask_leader(request, kElectionTimeoutMax, &leader);
+    const ApiAnswer answer = with_names(admin_.ask_leader(request, kElectionTimeoutMax, &leader));
     // By now this metad knows that nobody leads, and some questions have an answer for that.
     if (answer.error_code() == "no_leader" && !request.is_order()) {
         const ApiAnswer again = admin_.ask(admin_.metads()[0], request);

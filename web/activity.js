@@ -2,13 +2,12 @@
 // The load by user, process or file. Mounts count it only while somebody asks, so it is off at first.
 import { ask } from "./api.js";
 import { h } from "./dom.js";
-import { addressWith, adminAnswer, choices, chooseVolume, note, section, table } from "./parts.js";
+import { NAMES, addressWith, adminAnswer, choices, chooseVolume, note, section, table, user } from "./parts.js";
 import { count, figure, whole } from "./words.js";
 
-const User = (one) => (one.uid == null ? null : `uid ${one.uid}`);
 const SUBJECTS = {
-  user: { User },
-  process: { Process: (one) => [h("b.text", one.command), ` pid ${one.pid}`], User },
+  user: { User: user },
+  process: { Process: (one) => [h("b.text", one.command), ` pid ${one.pid}`], User: user },
   file: { File: (one) => h("span.path", one.path ?? `inode ${one.inode}`) },
 };
 
@@ -33,6 +32,6 @@ export function activity(status, where) {
   return section(["Sources of load", volume.links, choices("Group load by", by, links)],
     by === "off" || document.hidden
       ? note("Choose user, process or file. The mounts measure only while this list is shown.")
-      : adminAnswer(ask(`/activity?by=${by}&limit=20&${volume.parameter}`), `lumeofs top --by ${by}`,
+      : adminAnswer(ask(`/activity?by=${by}&limit=20&${NAMES}&${volume.parameter}`), `lumeofs top --by ${by}`,
         (value) => activityTable(value, by)));
 }

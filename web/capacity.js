@@ -3,7 +3,8 @@
 import { ask, askPages } from "./api.js";
 import { encodeName, h } from "./dom.js";
 import {
-  addressWith, adminAnswer, answer, bar, choices, chooseVolume, fill, restIn, section, state, table, time,
+  NAMES, addressWith, adminAnswer, answer, bar, choices, chooseVolume, fill, restIn, section, state, table,
+  time, user,
 } from "./parts.js";
 import { plots } from "./plots.js";
 import { count, size, whole } from "./words.js";
@@ -30,26 +31,34 @@ export function forecast(all) {
   return `The used space grows by ${size(daily)} a day. At this rate, the free space lasts ${lasts}.`;
 }
 
+// By their names in the API.
+const MEASURES = {
+  stored: { label: "stored", amount: (one) => one.stored_bytes },
+  bytes: { label: "length", amount: (one) => one.bytes },
+  inodes: { label: "inodes", amount: (one) => one.files + one.dirs },
+};
+
 function largest(volume, query) {
-  const by = query.get("by") === "inodes" ? "inodes" : "bytes";
+  const by = Object.hasOwn(MEASURES, query.get("by")) ? query.get("by") : "stored";
   const path = query.get("path") ?? "/";
-  const amount = (one) => (by === "bytes" ? one.bytes : one.files + one.dirs);
+  const { amount, label } = MEASURES[by];
   const list = ({ items, next }) => [
     table(items, {
       Directory: (one) => h("a.path", { href: addressWith({ path: one.path }) }, one.path),
       Share: (one) => bar("Relative to the largest", amount(one), amount(items[0])),
-      "#Size": (one) => size(one.bytes),
+      "#Stored": (one) => (one.stored_bytes == null ? null : size(one.stored_bytes)),
+      "#Length": (one) => size(one.bytes),
       "#Files": (one) => whole(one.files),
       "#Directories": (one) => whole(one.dirs),
     }, next ? "This tree is too large to search here." : "There are no subdirectories."),
     next && restIn("lumeofs largest"),
   ];
   const up = h("a", { href: addressWith({ path: path.replace(/\/[^/]*$/, "") || "/" }) }, "up");
-  const links = ["bytes", "inodes"].map((name) => [name, addressWith({ by: name })]);
+  const links = Object.entries(MEASURES).map(([name, one]) => [one.label, addressWith({ by: name })]);
   const asked = `/dirstat/largest?path=${encodeName(path)}&by=${by}&count=10&${volume.parameter}`;
   return section(
     ["Largest directories", h("span.aside.first", path !== "/" && ["in ", h("span.path", path), " · ", up]),
-      volume.links, choices("Order of directories", by, links)],
+      volume.links, choices("Order of directories", label, links)],
     adminAnswer(askPages(asked, { pages: 50, every: SEARCH_EVERY_MS }), "lumeofs largest", list));
 }
 
@@ -74,9 +83,10 @@ const directoryQuotas = ({ items, next }) => [
 function ownerQuotas({ items, next, accounting }) {
   const ranked = [...items].sort((a, b) =>
     (a.state === "ok") - (b.state === "ok") || b.used_bytes - a.used_bytes);
+  const Owner = (one) =>
+    [h("b.text", `${one.kind} ${one.owner_name ?? one.id ?? "default"}`), one.owner_name && h("div.small", `id ${one.id}`)];
   return [
-    quotaTable(ranked.slice(0, SHOWN), { Owner: (one) => h("b", `${one.kind} ${one.id}`) },
-      "No user or group has a quota."),
+    quotaTable(ranked.slice(0, SHOWN), { Owner }, "No user or group has a quota."),
     accounting === "counting" && h("p.more", "Usage is still being counted."),
     (next || items.length > SHOWN) && restIn("lumeofs quota report"),
   ];
@@ -85,7 +95,7 @@ function ownerQuotas({ items, next, accounting }) {
 const trash = ({ items, next }) => [
   table(items, {
     File: (one) => h("span.path", one.path),
-    Owner: (one) => `uid ${one.uid}`,
+    Owner: user,
     "#Size": (one) => size(one.size),
     "#Deleted": (one) => time(one.removed_at),
     "#Kept until": (one) => time(one.until_at),
@@ -105,13 +115,13 @@ const classTable = (classes) => table(classes, {
 export function capacity({ status }, where) {
   const volume = chooseVolume(status, where);
   const remark = (points) => h("p.more", forecast(points));
-  const owners = askPages(`/owner-quotas?limit=1000&${volume.parameter}`, { every: EVERY_MS });
+  const owners = askPages(`/owner-quotas?limit=1000&${NAMES}&${volume.parameter}`, { every: EVERY_MS });
   return [
     plots(where.query, { topic: "space", usual: "month", remark }),
     status.capacity?.classes?.length > 1 && section("Storage classes", classTable(status.capacity.classes)),
     largest(volume, where.query),
     section("Directory quotas", answer(ask(`/quotas?${volume.parameter}`, EVERY_MS), directoryQuotas)),
     section("Users and groups", answer(owners, ownerQuotas)),
-    section("Trash", answer(ask(`/trash?limit=${SHOWN}&${volume.parameter}`, EVERY_MS), trash)),
+    section("Trash", answer(ask(`/trash?limit=${SHOWN}&${NAMES}&${volume.parameter}`, EVERY_MS), trash)),
   ];
 }

@@ -10,17 +10,20 @@ import { data } from "./data.js";
 import { disks } from "./disks.js";
 import { h, patch, visible } from "./dom.js";
 import { events } from "./events.js";
+import { jobs } from "./jobs.js";
 import { nodes } from "./nodes.js";
 import { now } from "./now.js";
 import { command, note, problemTone, prose, state, tokenField, toneOf } from "./parts.js";
 import { paintPlots } from "./plots.js";
+import { policies } from "./policies.js";
 import { settings } from "./settings.js";
 import { snapshots } from "./snapshots.js";
 import { clients, raft, slow } from "./tables.js";
 import { capital, clock, service, share, size } from "./words.js";
 
 const PAGES = {
-  now, nodes, disks, data, capacity, snapshots, backups, clients, access, settings, raft, slow, events,
+  now, nodes, disks, data, capacity, policies, snapshots, backups, jobs, clients, access, settings, raft, slow,
+  events,
 };
 
 function route() {
@@ -38,15 +41,24 @@ function header(page, { status, at, stale }) {
     h("span.pulse", stale ? state("stale", "warn") : status && `live · ${clock(at)}`)));
 }
 
-// The first page has the problems in full; all others have a line for each.
+// Each code once, the gravest first.
+function problemLine(problems) {
+  const code = (name) => {
+    const same = problems.filter((one) => one.code === name);
+    const shown = same.find((one) => !one.muted_until_at) ?? same[0];
+    return state(same.length > 1 ? `${name} ×${same.length}` : name, problemTone(shown));
+  };
+  return h("a.folded", { href: "#/now" }, [...new Set(problems.map((one) => one.code))].map(code),
+    problems.length === 1 ? h("span", problems[0].title) : h("span.details", "Details"));
+}
+
+// The first page has the problems in full; all others have one line for them.
 function verdict({ status, at, stale }, page) {
-  const line = (one) =>
-    h("li", h("a", { href: "#/now" }, state(one.code, problemTone(one)), h("span", one.title)));
   return h(`div.verdict.${toneOf(status.health)}${page === "now" && !stale ? ".large" : ""}`,
     h("div.words", { role: "status" },
       h("h1", stale ? `At ${clock(at)}: ${status.health}` : capital(status.health)),
       h("p", `${capital(service(status))}.`)),
-    page !== "now" && h("ul", status.problems.map(line)));
+    page !== "now" && status.problems.length > 0 && problemLine(status.problems));
 }
 
 function staleNotice({ stale, at, metads }) {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// The daemons: all of them, and one with its disks and the commands for its maintenance.
+// The daemons and gateways: all of them, and one with its disks and the commands for its maintenance.
 import { isLate } from "./cluster.js";
 import { h } from "./dom.js";
 import {
-  answer, fields, fill, nodeLink, note, problem, section, state, step, table, task, time, toneOf,
+  answer, fields, fill, host, nodeLink, note, problem, section, state, step, table, task, time, toneOf,
 } from "./parts.js";
 import { plots } from "./plots.js";
 import { count, figure, millis, size, span, whole } from "./words.js";
@@ -38,6 +38,14 @@ export function nodeTile(node, status) {
     h("div.small", away || (isChunkd && flow(node))));
 }
 
+const gatewayTable = (gateways) => table(gateways, {
+  Host: (one) => host(one.host),
+  URL: (one) => h("span.path", one.url),
+  State: (one) => state(one.state ?? (one.online ? "online" : "offline")),
+  Release: (one) => one.release || null,
+  "#Certificate expires": (one) => one.certificate_expires_at && time(one.certificate_expires_at),
+}, "No S3 gateway has reported.");
+
 function allNodes(items, status) {
   const of = (role) => items.filter((node) => node.role === role);
   const first = {
@@ -64,6 +72,7 @@ function allNodes(items, status) {
       "#Disk p99": latency,
       "Safe to stop": mayStop,
     })),
+    status.s3_gateways && section("S3 gateways", gatewayTable(status.s3_gateways)),
   ];
 }
 

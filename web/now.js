@@ -10,6 +10,7 @@ import { count, share, size, span, whole } from "./words.js";
 
 function figures({ capacity, metads, chunkds, raft, clients, data, trash, snapshots }) {
   const small = (text) => h("div.small", text);
+  const stored = size(data.stored_bytes ?? data.bytes);
   const kept = trash.files + snapshots > 0;
   return h("div.tiles",
     tile("Metadata servers", share(metads),
@@ -18,8 +19,9 @@ function figures({ capacity, metads, chunkds, raft, clients, data, trash, snapsh
       small(`hold ${count(data.chunks, "chunk")}`)),
     tile("Clients", whole(clients.total),
       small(clients.waiting ? `${clients.waiting} blocking others` : "none blocking others")),
-    tile("Stored", size(data.bytes),
+    tile("Stored", stored,
       small(`in ${count(data.files, "inode")}`),
+      stored !== size(data.bytes) && small(`${size(data.bytes)} in length`),
       kept && small(`${count(snapshots, "snapshot")}; ${count(trash.files, "inode")} ` +
         `with ${size(trash.bytes)} in the trash`)),
     tile("Free", size(capacity.usable_free_bytes),

@@ -6,7 +6,7 @@ import { capital, clock, progress, span } from "./words.js";
 
 const TONES = {
   good: "healthy online ok live leader done holds valid",
-  warn: "degraded warning suspect silent dormant short paused waits",
+  warn: "degraded warning suspect silent dormant short paused waits stopped stopping incomplete",
   bad: "damaged critical offline failed missing lost stuck fenced broken",
   info: "info maintenance decommissioning running learner candidate",
 };
@@ -17,6 +17,12 @@ export const state = (word, tone = toneOf(word)) => h(`span.state.${tone}`, word
 export const time = (moment) => h("time", { datetime: moment, title: moment }, clock(moment));
 export const note = (...text) => h("p.note", text);
 export const nodeLink = (id) => h("a.name", { href: `#/nodes/${encodeURIComponent(id)}` }, id);
+export const host = (name, below) => h("div.host", h("b.text", name), h("div.small.text", below));
+
+// Add it to a list's query to get the names that the server's host has for users and groups.
+export const NAMES = "owner_names=1";
+export const user = ({ uid, owner_name }) =>
+  (uid == null ? null : h("span.name", { title: `uid ${uid}` }, owner_name ?? `uid ${uid}`));
 
 // A line breaks between words, not after the dashes of an option.
 export const command = (text) =>

@@ -15,7 +15,8 @@ const PLOTS = {
     Disks: { unit: "MB/s", lines: { read_mbps: "read", write_mbps: "write" } },
   },
   space: {
-    Stored: { ...BYTES, lines: { stored_bytes: "files" } },
+    Stored: { ...BYTES, unit: "without holes", lines: { allocated_bytes: "files" } },
+    Length: { ...BYTES, unit: "of all files", lines: { stored_bytes: "files" } },
     Space: { ...BYTES, lines: { usable_free_bytes: "free", usable_bytes: "total" } },
     Inodes: { unit: "", text: whole, lines: { inodes: "all" } },
   },
@@ -68,7 +69,7 @@ export function plots(query, { node, topic = node?.role ?? "cluster", usual = "h
     h("span.aside.first", shown && `at ${clock(shown)}`), choices("Time span", span, links)];
   return section(heading, answer(series, () => (points.length < 2
     ? note(`The plots begin when the ${node ? "server" : "cluster"} has run for 20 s.`)
-    : [h(topic === "metad" ? "div.plots.two" : "div.plots", Object.entries(shownPlots).map(plot)),
+    : [h(Object.keys(shownPlots).length % 3 ? "div.plots.two" : "div.plots", Object.entries(shownPlots).map(plot)),
       remark?.(points)])));
 }
 

@@ -3,7 +3,7 @@
 import { activity } from "./activity.js";
 import { ask, askPages } from "./api.js";
 import { h } from "./dom.js";
-import { answer, nodeLink, prose, section, state, table, tile, time } from "./parts.js";
+import { answer, host, nodeLink, prose, section, state, table, tile, time } from "./parts.js";
 import { figure, millis, size, span, whole } from "./words.js";
 
 const path = (text) => text && h("span.path", text);
@@ -18,7 +18,7 @@ function clientTable({ items, count, silent_volumes }, status) {
     (!one.release || one.release === status.cluster?.release ? one.release : state(one.release, "warn"));
   return [
     table(items, {
-      Host: (one) => [h("b.text", one.host), h("div.small.text", one.address?.replace(/:\d+$/, ""))],
+      Host: (one) => host(one.host, one.address?.replace(/:\d+$/, "")),
       Mount: (one) => [path(one.mount),
         h("div.small.text", status.volumes > 1 && one.volume && `volume ${one.volume}, `,
           `session ${one.id}`, one.key && `, key ${one.key}`)],
