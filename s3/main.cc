@@ -34,8 +34,13 @@ void serve(s3::Gateway& gateway, http::Server& server, int socket) {
     const bool has_tls = !options.certificate_file.empty();
     http::CertificateWatch watch(options.certificate_file, options.certificate_key_file, has_tls);
     const s3::Upkeep upkeep(gateway);
-    const bool is_serving = has_tls ? watch.has_changed() && server.serve(socket, &*watch.current())
-                                    : server.serve(socket, nullptr);
+    const auto serve_tls = [&] {
+        if (!server.serve(socket, &*watch.current())) return false;
+        gateway.statistics.certificate_expiry = auth::expiry_of(*watch.current());
+        return true;
+    };
+    const bool is_serving =
+        has_tls ? watch.has_changed() && serve_tls() : server.serve(socket, nullptr);
     if (!is_serving)
         fail({Errc::config, has_tls ? "GnuTLS rejects the certificate" : "cannot start the server"},
              kExitConfig);
@@ -43,7 +48,7 @@ void serve(s3::Gateway& gateway, http::Server& server, int socket) {
     tell_service_manager("READY=1");
     while (pause_daemon(kSecond)) {
         server.a_second_has_passed();
-        if (has_tls && watch.has_changed() && !server.serve(socket, &*watch.current()))
+        if (has_tls && watch.has_changed() && !serve_tls())
             LFS_LOG(error, "the new certificate is not used: GnuTLS rejects it or its key");
     }
     gateway.is_stopping = true;

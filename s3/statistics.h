@@ -20,6 +20,7 @@ public:
     std::atomic<uint64_t> active_requests = 0, received_bytes = 0, sent_bytes = 0;
     std::atomic<uint64_t> expired_uploads = 0;
     std::atomic<bool> is_cluster_reachable = false;
+    std::atomic<Nanos> certificate_expiry = 0;  // of the one in use; 0: none
 
 private:
     struct Operation {

@@ -53,8 +53,12 @@ void Upkeep::report(bool is_stopping) {
                             {"url", gateway_.options.url()},
                             {"release", own_release().name},
                             {"stopping", is_stopping}};
-    const ApiAnswer answer =
-        gateway_.keys.admin()->ask_leader({"POST", "/login/gateway", arguments});
+    const auto send = [this](const Json& given) {
+        return gateway_.keys.admin()->ask_leader({"POST", "/login/gateway", given});
+    };
+    const Nanos expiry = gateway_.statistics.certificate_expiry;
+    ApiAnswer answer = send(Json(arguments).set("certificate_expiry_seconds", expiry / kSecond));
+    if (answer.status == 400) answer = send(arguments);  // an older leader refuses the argument
     gateway_.statistics.is_cluster_reachable = answer.is_ok();
     std::string cause = answer.is_ok() ? "" : answer.error_text();
     if (answer.status == 404) cause = "its release does not support S3: run `lumeofs upgrade`";

@@ -432,17 +432,23 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"CERTIFICATE_EXPIRING",
      Severity::warning,
      Concern::advice,
-     "A server's HTTPS certificate expires within three weeks.",
-     "Browsers and Prometheus will then reject that server. Mounts are not affected.",
+     "The HTTPS certificate of a server or an S3 gateway expires within three weeks.",
+     "Browsers, Prometheus or S3 clients will then reject it. Mounts are not affected.",
      "Run `lumeofs certificate` on that host, or install your own with `lumeofs certificate --from "
-     "FILE`. No restart is needed."},
+     "FILE`. For a gateway, replace its certificate file. No restart is needed."},
     {"CERTIFICATE_EXPIRED",
      Severity::warning,
      Concern::advice,
-     "A server's HTTPS certificate has expired.",
-     "Browsers and Prometheus reject that server. Mounts are not affected.",
+     "The HTTPS certificate of a server or an S3 gateway has expired.",
+     "Browsers, Prometheus or S3 clients reject it. Mounts are not affected.",
      "Run `lumeofs certificate` on that host, or install your own with `lumeofs certificate --from "
-     "FILE`. No restart is needed."},
+     "FILE`. For a gateway, replace its certificate file. No restart is needed."},
+    {"GATEWAY_DOWN",
+     Severity::info,
+     Concern::advice,
+     "An S3 gateway has not reported for 20 seconds, or has been stopped for 10 minutes.",
+     "Applications that use only this gateway fail. No data is at risk.",
+     "Restart lumeofs-s3 on its host. If it is retired, run `lumeofs gateway remove HOST`."},
     {"FORMER_METAD_HAS_KEY",
      Severity::warning,
      Concern::advice,
@@ -586,8 +592,14 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "Set log.level to info in its configuration, and send it SIGHUP."},
 };
 
-// Only `lumeofs doctor` finds these.
+// Only `lumeofs doctor` or `lumeofs notify` finds these.
 inline constexpr ProblemKind kDoctorProblemKinds[] = {
+    {"STATUS_UNKNOWN",
+     Severity::critical,
+     Concern::service,
+     "`lumeofs notify` reaches no metadata server, or its key is refused.",
+     "The cluster may be down, and its other problems are not reported.",
+     "Run `lumeofs status` on the host that has sent the report."},
     {"VIP_MISPLACED",
      Severity::warning,
      Concern::advice,

@@ -107,13 +107,21 @@ AdminService::AdminService(const Parts& parts)
 Router::Noted AdminService::note(const ApiRequest& request, const std::string& what) {
     Office* open = here_.service.settings().keys && here_.group() == 0 ? office() : nullptr;
     const Router::Noted audited = open ? begin_audit(open->leader, request, what) : nullptr;
-    const std::string phrase = order_text(request);
+    // A long order comes in parts. The first one is its event, unless a later one fails.
+    ApiRequest whole = request;
+    whole.arguments = {};
+    for (const std::string& key : request.arguments.keys()) {
+        if (key != "after") whole.arguments.set(key, request.arguments[key]);
+    }
+    const bool is_continued = !request.arguments["after"].is_null();
+    const std::string phrase = order_text(whole);
     return [=, this, who = request.caller](const std::string& result) {
         if (audited) audited(result);
         if (result == "no_leader") return;
         LFS_LOG(info, "ORDER: {} from {}: {}", what, who, result);
         // A mistyped command is no event; the log and the audit have it.
         if (here_.group() != 0 || result == "bad_request" || result == "not_found") return;
+        if (is_continued && result == "ok") return;
         const std::string text = fmt::format(
             "{}{}, by {}", result == "ok" ? "" : "failed to ", phrase.empty() ? what : phrase, who);
         here_.history.record({metad_name(here_.self()), "ORDER", "", text, what});
@@ -175,7 +183,13 @@ Office* AdminService::office() {
     if (!parts) return nullptr;
     std::shared_ptr<Leadership> open = leadership_.lock();
     if (!open || &open->office.leader != &parts->leader) {
-        const JobContext context{*parts, asker_, event_sink()};
+        const auto ask_cluster = [this](const ApiRequest& request, const ApiDone& done) {
+            if (here_.group() == 0) return router_.answer(request, done);
+            const std::string leader = here_.service.settings().cluster->consensus.leader_address();
+            if (leader.empty()) return done(not_leader(""));
+            asker_.ask(leader, request, kRpcTimeout, done);
+        };
+        const JobContext context{*parts, asker_, event_sink(), ask_cluster};
         leadership_ = open = std::make_shared<Leadership>(here_, context, recounts_);
         here_.service.keep_with_leadership(open);
     }

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/admin/audit.h"
 
+#include "common/base/text.h"
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
+#include "metad/service/leader/porter.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -11,6 +13,16 @@ constexpr uint32_t kAuditedAtOnce = 1'000;
 constexpr uint64_t kAuditLineMax = 1'024;
 
 std::string result_of(const AuditRow& row) { return row.result.empty() ? "unknown" : row.result; }
+
+// The table and the events are bounded, so users must not push the administrators' commands out.
+bool may_record_job(Office& at, uint64_t key) {
+    constexpr uint32_t kJobsPerKeyAndHour = 100;
+    if (at.leader.loop.now() - at.jobs_counted_since >= kHour) {
+        at.jobs_counted_since = at.leader.loop.now();
+        at.jobs_recorded.clear();
+    }
+    return ++at.jobs_recorded[key] <= kJobsPerKeyAndHour;
+}
 
 }  // namespace
 
@@ -36,6 +48,35 @@ Router::Noted begin_audit(Leader& leader, const ApiRequest& request, const std::
         known->result = result;
         end();
     };
+}
+
+void audit_job(Office& at, const ApiRequest& request, const ApiDone& done) {
+    if (request.from.login.credential != 0)
+        return done(api_error(Status(Errc::perm, "only metadata servers may send this request")));
+    const ApiAnswer taken{200, Json::object()};
+    const Json& given = request.arguments;
+    const uint64_t id = given["key"].number();
+    if (!given["admin"].flag() && !may_record_job(at, id)) return done(taken);
+    const wire::CredentialT* key = at.leader.state.credential(id);
+    wire::ApplyAuditT row;
+    row.address = excerpt(given["address"].text());
+    row.who = key ? excerpt(name_of(*key), 200) : given["admin"].flag() ? "lumeofs" : "a client";
+    row.what = excerpt(given["what"].text(), 600);
+    row.result = "started";
+    const Event event{metad_name(at.here.self()),
+                      "ORDER",
+                      "",
+                      fmt::format("start {}, by {} at {}", row.what, row.who, row.address)};
+    const auto recorded = [=, &at](const Status& status) {
+        if (status.code() != Errc::not_leader) at.here.history.record(event);
+        done(status.is_ok() ? taken : api_error(status));
+    };
+    if (!at.leader.settings.keys) return recorded({});
+    wire::CommandOpUnion op;
+    op.Set(std::move(row));
+    at.leader.propose(std::move(op), [recorded](const Result<wire::MetaReplyT>& reply) {
+        recorded(reply.status());
+    });
 }
 
 void list_audit(Office& at, const ApiRequest& request, const ApiDone& done) {

@@ -4,7 +4,6 @@
 // single-thread: the metad loop.
 #pragma once
 
-#include "metad/admin/health/gateway_roster.h"
 #include "metad/admin/health/health_monitor.h"
 #include "metad/admin/here.h"
 #include "metad/jobs/leader_jobs.h"
@@ -23,8 +22,9 @@ struct Office {
     bool is_rotating = false;   // the cluster key
     bool is_enrolling = false;  // one daemon at a time, so that each gets a number of its own
     bool is_creating_key = false;
-    NodeId newest_metad = {};  // that was enrolled; it may be no member yet
-    GatewayRoster gateways = {};
+    NodeId newest_metad = {};                         // that was enrolled; it may be no member yet
+    std::map<uint64_t, uint32_t> jobs_recorded = {};  // in this hour, by key
+    Nanos jobs_counted_since = 0;
 };
 
 // A callback for Leader::propose(): continues with `then`, or answers the request with the error.

@@ -20,7 +20,9 @@ using AskLeader = void(Office&, const ApiRequest&, const ApiDone&);
 
 // cluster.cc: the cluster in one look
 AskHere cluster_health, own_health, own_status;
-AskLeader cluster_status, note_gateway;
+AskLeader cluster_status;
+// gateways.cc: the S3 gateways; key_copy.cc: the saved copy of the cluster key
+AskLeader note_gateway, list_gateways, remove_gateway, show_key_copy, record_key_copy;
 // settings.cc: cluster-wide settings; clients.cc: the clients of all volumes
 AskLeader cluster_config, change_setting, list_all_clients, list_sessions, evict_session;
 // locks.cc: the locks of programs
@@ -50,6 +52,7 @@ AskLeader find_largest, compare_snapshots, list_versions;
 AskLeader list_activity, answer_user;
 // job_routes.cc: rm -r, chown -R and clone -r
 AskLeader list_jobs, cancel_job;
+AskLeader audit_job;  // audit.cc
 // mutes.cc: known problems
 AskLeader mute;
 // trash.cc: removed files
@@ -117,7 +120,11 @@ inline constexpr Route kRoutes[] = {
     {"POST /cluster/stop enable", Right::admin, set_cluster_stop},
     {"GET /login/mounts", Right::admin, list_own_mounts},
     {"GET /login/departure node needed", Right::any, judge_departure},
-    {"POST /login/gateway host url release stopping", Right::glance, note_gateway},
+    {"POST /login/gateway host url release stopping certificate_expiry_seconds",
+     Right::glance,
+     note_gateway},
+    {"GET /gateways", Right::view, list_gateways},
+    {"DELETE /gateways host url", Right::operate, remove_gateway},
     {"GET /health", Right::view, own_health},
     {"GET /status", Right::view, own_status},
     {"POST /mutes/* node for", Right::operate, mute},
@@ -211,6 +218,7 @@ inline constexpr Route kRoutes[] = {
     {"POST /snapshots/rollback path name", Right::admin, start_rollback},
     {"DELETE /snapshots/rollback", Right::admin, show_or_cancel_rollback},
     {"GET /jobs", Right::view, list_jobs},
+    {"POST /login/job what key admin address", Right::admin, audit_job},
     {"DELETE /jobs/*", Right::admin, cancel_job},
     {"GET /trash path limit after", Right::view, list_trash},
     {"DELETE /trash path after", Right::admin, purge_trash},
@@ -272,6 +280,8 @@ inline constexpr Route kRoutes[] = {
     {"POST /keys/rotate", Right::admin, rotate_key},
     {"POST /keys/retire", Right::admin, retire_keys},
     {"GET /audit limit after", Right::admin, list_audit},
+    {"GET /keys/copy", Right::view, show_key_copy},
+    {"POST /login/key-copy", Right::admin, record_key_copy},
     {"GET /login/join", Right::any, enrol},
     {"POST /login/join node", Right::any, enrol},
     {"POST /login/renew", Right::any, renew_key},

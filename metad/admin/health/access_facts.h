@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// AccessFacts: the state of the keys and export rules. Plain values; thread-compatible.
+// AccessFacts: the state of the keys, gateways and export rules.
+// Plain values; thread-compatible.
 #pragma once
 
 #include <algorithm>
 #include <string>
 #include <vector>
 
+#include "metad/admin/health/gateway_facts.h"
 #include "metad/namespace/records/cluster.h"
 
 namespace lumeofs::metad {
@@ -27,6 +29,7 @@ struct ExpiringKey {
 struct AccessFacts {
     Nanos now = 0;  // wall clock
     std::vector<ExpiringKey> keys;
+    std::vector<GatewayFacts> gateways;
     std::vector<record::FormerMetad> former_metads;  // whose cluster key is still valid
     std::vector<std::string> other_exports;  // metads whose file differs from the rules in force
     bool exports_by_command = false;

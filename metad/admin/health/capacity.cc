@@ -33,6 +33,15 @@ Json capacity_json(const Facts& facts) {
             {"used_percent", percent(used, used + free)}};
 }
 
+uint64_t allocated_bytes(const Facts& facts, StateMachine& state) {
+    uint64_t sum = state.sums_below(kRootInode).stored();
+    for (const VolumeFacts& one : facts.volumes) {
+        const Json stored = one.share["stored_bytes"];  // an older leader knows only lengths
+        sum += (stored.is_null() ? one.share["bytes"] : stored).number();
+    }
+    return sum;
+}
+
 Json capacity_and_usage(const Facts& facts, StateMachine& state) {
     Json out = capacity_json(facts);
     const auto is_unknown = [](const VolumeFacts& one) { return one.share["bytes"].is_null(); };
@@ -40,6 +49,7 @@ Json capacity_and_usage(const Facts& facts, StateMachine& state) {
     const Totals totals = state.totals();
     const Sums trash = state.in_trash();
     return out.set("stored_bytes", totals.bytes - trash.bytes + facts.of_volumes("bytes"))
+        .set("allocated_bytes", allocated_bytes(facts, state))
         .set("inodes", totals.inodes - trash.inodes() - 1 + facts.of_volumes("files"));
 }
 

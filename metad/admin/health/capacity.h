@@ -10,7 +10,10 @@ namespace lumeofs::metad {
 
 // Of the chunkds that are online and not being decommissioned.
 Json capacity_json(const Facts& facts);
-// The same, with `stored_bytes` and `inodes` of all volumes, unless one does not respond.
+// Of the files of all volumes that respond: without holes, the trash and snapshots; unreplicated.
+uint64_t allocated_bytes(const Facts& facts, StateMachine& state);
+// capacity_json() with `stored_bytes` (the lengths), `allocated_bytes` and `inodes` of all volumes,
+// unless one does not respond.
 Json capacity_and_usage(const Facts& facts, StateMachine& state);
 
 }  // namespace lumeofs::metad

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Problems with keys, certificates and export rules.
+// Problems with keys, certificates, gateways and export rules.
 #include <fmt/format.h>
 
+#include "common/base/text.h"
 #include "common/base/words.h"
 #include "metad/admin/health/diagnose.h"
 
@@ -12,6 +13,7 @@ namespace {
 constexpr Nanos kLongLivedKey = 7 * kDay;
 constexpr Nanos kExpiredKeyReportedFor = 7 * kDay;
 constexpr size_t kKeysReportedPerCode = 10;
+constexpr Nanos kGatewayRestartTime = 10 * kMinute;
 
 std::string expiry_text(Nanos expires, Nanos now) {
     if (expires <= now) return "expired on " + date_text(expires);
@@ -47,16 +49,49 @@ void diagnose_key_expiry(const AccessFacts& facts, std::vector<Problem>& found) 
     }
 }
 
+void diagnose_certificate(const std::string& name,
+                          Nanos expires,
+                          Nanos now,
+                          const std::vector<Problem::Step>& next,
+                          std::vector<Problem>& found) {
+    if (expires == 0 || expires - now > kExpiryWarning) return;
+    found.push_back(
+        {expires <= now ? ProblemCode("CERTIFICATE_EXPIRED") : ProblemCode("CERTIFICATE_EXPIRING"),
+         name,
+         fmt::format("the HTTPS certificate of {} {}", name, expiry_text(expires, now)),
+         next});
+}
+
 void diagnose_certificates(const Facts& facts, std::vector<Problem>& found) {
     const Nanos now = facts.access.now;
     for (const auto& [name, seen] : facts.seen) {
-        const Nanos expires = seen.status.certificate_expiry;
-        if (!seen.fresh || expires == 0 || expires - now > kExpiryWarning) continue;
+        if (seen.fresh) diagnose_certificate(name, seen.status.certificate_expiry, now, {}, found);
+    }
+    for (const GatewayFacts& one : facts.access.gateways) {
+        if (!one.is_online()) continue;
+        diagnose_certificate(
+            one.name(),
+            one.certificate_expiry,
+            now,
+            {{"replace the file that its --certificate names; no restart is needed", ""}},
+            found);
+    }
+}
+
+// A new leader inherits the age of this problem, so it need not wait again before it reports it.
+void diagnose_gateways(const AccessFacts& facts, std::vector<Problem>& found) {
+    for (const GatewayFacts& one : facts.gateways) {
+        if (one.is_online()) continue;
         found.push_back(
-            {expires <= now ? ProblemCode("CERTIFICATE_EXPIRED")
-                            : ProblemCode("CERTIFICATE_EXPIRING"),
-             name,
-             fmt::format("the HTTPS certificate of {} {}", name, expiry_text(expires, now))});
+            {"GATEWAY_DOWN",
+             one.name(),
+             one.name() + (one.has_stopped ? " is stopped" : " does not respond"),
+             {{"restart it on that host", "systemctl restart lumeofs-s3"},
+              {"if it is retired",
+               fmt::format(
+                   "lumeofs gateway remove {} {}", shell_word(one.host), shell_word(one.url))}}});
+        found.back().age = one.silent;
+        found.back().told_after = one.has_stopped ? kGatewayRestartTime : kGatewayOfflineAfter;
     }
 }
 
@@ -87,6 +122,7 @@ void diagnose_exports(const AccessFacts& facts, std::vector<Problem>& found) {
 void diagnose_access(const Facts& facts, std::vector<Problem>& found) {
     diagnose_key_expiry(facts.access, found);
     diagnose_certificates(facts, found);
+    diagnose_gateways(facts.access, found);
     diagnose_exports(facts.access, found);
     for (const record::FormerMetad& former : facts.access.former_metads) {
         found.push_back({"FORMER_METAD_HAS_KEY",

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// GatewayRoster: the S3 gateways that report to this leader, for `lumeofs status`.
-// It is not stored: a new leader learns of each gateway by its next report.
+// GatewayRoster: the S3 gateways that have reported to this leader or are recorded.
+//
+// A recorded gateway stays until an administrator removes it, so every later leader misses a dead
+// one. Without a record, it is forgotten when it stops, after an hour, or with the leadership.
 // single-thread: the metad loop.
 #pragma once
 
@@ -8,21 +10,29 @@
 #include <string>
 
 #include "common/admin/json.h"
-#include "common/base/limits.h"
+#include "metad/admin/health/gateway_facts.h"
+#include "metad/service/leader/leader.h"
 
 namespace lumeofs::metad {
 
 class GatewayRoster {
 public:
-    void note(const Json& report, Nanos now);  // the arguments of POST /login/gateway
-    Json list(Nanos now) const;
+    explicit GatewayRoster(Leader& leader) : leader_(leader) {}
+
+    void note(const Json& report);  // the arguments of POST /login/gateway
+    void remove(const GatewayFacts& gateway, const std::function<void(Status)>& done);
+    std::vector<GatewayFacts> facts() const;
+    std::vector<Json> list() const;
 
 private:
+    using Name = std::pair<std::string, std::string>;  // host and URL
     struct Heard {
-        std::string release;
+        GatewayFacts facts;
         Nanos at = 0;
     };
-    std::map<std::pair<std::string, std::string>, Heard> by_host_and_url_;
+
+    Leader& leader_;
+    std::map<Name, Heard> heard_;
 };
 
 }  // namespace lumeofs::metad

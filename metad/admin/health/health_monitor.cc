@@ -167,6 +167,7 @@ void HealthMonitor::counted(const ChunkCount& count) {
     jobs_.rollbacks.add_trouble(&report.facts.snapshots);
     jobs_.schedules.add_trouble(&report.facts.snapshots);
     if (is_of_cluster()) report.facts.access = access_.gather(report.facts);
+    report.facts.access.gateways = gateways_.facts();
     exports_.gather(&report.facts);
     report.problems = diagnose(report.facts);
     // Group 0 tells of nodes, and of the metads of every volume.

@@ -14,6 +14,7 @@
 #include "metad/admin/health/diagnose.h"
 #include "metad/admin/health/export_watch.h"
 #include "metad/admin/health/file_finder.h"
+#include "metad/admin/health/gateway_roster.h"
 #include "metad/admin/health/roll_call.h"
 #include "metad/admin/health/upgrade.h"
 #include "metad/admin/history/series.h"
@@ -49,6 +50,7 @@ public:
     const std::optional<Report>& last_report() const { return last_; }
     std::vector<Daemon> daemons() const;  // that are online
     FormatWatch& format() { return format_; }
+    GatewayRoster& gateways() { return gateways_; }
 
 private:
     using Name = std::pair<std::string_view, std::string>;  // code, about
@@ -74,6 +76,7 @@ private:
     FormatWatch format_{context_};
     AccessWatch access_{context_};
     ExportWatch exports_{context_.parts};
+    GatewayRoster gateways_{leader_};
     RollCall roll_call_{context_};
     ChunkCensus census_;
     DamagedFiles damaged_{leader_};

@@ -20,6 +20,7 @@ constexpr std::pair<std::string_view, std::string_view> kOrderPhrases[] = {
     {"POST /mutes/*", "mute {*}{ on node}{ for for}"},
     {"DELETE /mutes/*", "unmute {*}{ on node}"},
     {"DELETE /sessions/*", "evict the client with session {*}"},
+    {"DELETE /gateways", "remove the gateway{ url}{ on host}"},
     {"DELETE /locks", "break the locks{ on path}"},
     {"POST /nodes/*/maintenance", "start the maintenance of {*}"},
     {"DELETE /nodes/*/maintenance", "end the maintenance of {*}"},

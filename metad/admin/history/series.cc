@@ -30,7 +30,8 @@ constexpr SeriesFigure kClusterFigures[] = {{"ops_per_s", SeriesFigure::mean},
                                             {"stored_bytes", SeriesFigure::last},
                                             {"inodes", SeriesFigure::last},
                                             {"usable_bytes", SeriesFigure::last},
-                                            {"usable_free_bytes", SeriesFigure::last}};
+                                            {"usable_free_bytes", SeriesFigure::last},
+                                            {"allocated_bytes", SeriesFigure::last}};
 constexpr SeriesFigure kServerFigures[] = {{"read_mbps", SeriesFigure::mean},
                                            {"write_mbps", SeriesFigure::mean},
                                            {"io_latency_ms", SeriesFigure::highest},

@@ -61,8 +61,9 @@ void list_activity(Office& at, const ApiRequest& request, const ApiDone& done) {
         if (report && report->interval_ns > 0 && now - session.last_renewed < kActivityFreshFor) {
             ++reporting;
             add_activity(session, *report, by, &sums);
-        } else {
-            ++pending;
+        } else if (const auto row = at.leader.state.session(id);
+                   row && row->mount.starts_with('/')) {
+            ++pending;  // gateways, tools and the library have no mount point, and never report
         }
     }
     std::vector<const ActivitySum*> ranked;

@@ -25,6 +25,7 @@ Json problem_json(const Problem& one, Nanos wall) {
     if (next.empty()) next.push_back({{"text", one.kind->help}, {"command", Json()}});
     return {{"code", one.kind->code},
             {"severity", severity_name(one.kind->severity)},
+            {"about", Json::unless_empty(one.about)},
             {"title", one.title},
             {"since_at", date_text(wall - one.age)},
             {"age_seconds", one.age / kSecond},
@@ -115,6 +116,7 @@ Json status_json(const Leader& leader, const Report& report) {
             {{"files",
               totals.inodes - trash.inodes() - 1 + facts.of_volumes("files")},  // the root is none
              {"bytes", totals.bytes - trash.bytes + facts.of_volumes("bytes")},
+             {"stored_bytes", allocated_bytes(facts, leader.state)},
              {"chunks", totals.chunks + facts.of_volumes("chunks")},
              {"short", facts.count.all_short() + facts.of_volumes("short")},
              {"missing", facts.count.with_fewer_than(1) + facts.of_volumes("missing")},
@@ -161,19 +163,11 @@ void cluster_status(Office& at, const ApiRequest& request, const ApiDone& done) 
                           (request.from.login.is_set() || !at.leader.settings.exports->empty());
     at.health.report_after_roll_call([&at, done, is_brief](const Report& report) {
         Json all = status_json(at.leader, report);
-        all.set("s3_gateways", at.gateways.list(at.leader.loop.now()));
+        all.set("s3_gateways", at.health.gateways().list());
         Json brief;
         for (const char* key : {"health", "can_read", "can_write"}) brief.set(key, all[key]);
         done({200, is_brief ? brief : all});
     });
-}
-
-void note_gateway(Office& at, const ApiRequest& request, const ApiDone& done) {
-    const wire::CredentialT* key = at.leader.state.credential(request.from.login.credential);
-    if (request.from.login.is_set() && !(key && key->gateway))
-        return done(api_error(Status(Errc::acces, "this needs a gateway key")));
-    at.gateways.note(request.arguments, at.leader.loop.now());
-    done({200, Json::object()});
 }
 
 // Answered without a leader, too: that there is none is the answer then.

@@ -18,11 +18,18 @@ void add_expiry_metrics(const Facts& facts, Metrics& out) {
                   key.expires / kSecond,
                   {{"key", key.name}, {"key_id", key.id}});
     }
+    std::map<std::string, Nanos> certificates;
     for (const auto& [name, seen] : facts.seen) {
-        if (!seen.fresh || seen.status.certificate_expiry == 0) continue;
+        if (seen.fresh) certificates[name] = seen.status.certificate_expiry;
+    }
+    for (const GatewayFacts& one : facts.access.gateways) {
+        if (one.is_online()) certificates[one.name()] = one.certificate_expiry;
+    }
+    for (const auto& [name, expiry] : certificates) {
+        if (expiry == 0) continue;
         out.gauge("certificate_expiry_timestamp_seconds",
                   "Unix time at which a server's HTTPS certificate expires",
-                  seen.status.certificate_expiry / kSecond,
+                  expiry / kSecond,
                   {{"server", name}});
     }
 }
@@ -103,6 +110,40 @@ void add_tree_metrics(StateMachine& state, Metrics& out) {
     }
 }
 
+struct ScrapeTarget {
+    std::string address;
+    const char* role;
+    bool is_online;
+};
+
+// A node that is down stays a target; one that was removed goes.
+std::vector<ScrapeTarget> targets_of(const Leader& leader, const Facts& facts) {
+    std::vector<ScrapeTarget> all;
+    for (const auto& member : facts.group.members) {
+        if (const auto seen = facts.seen.find(metad_name(member.node)); seen != facts.seen.end())
+            all.push_back({seen->second.status.http_address, "metad", answers(member)});
+    }
+    for (const NodeRow& row : leader.node_rows()) {
+        if (const ChunkdFacts* node = facts.chunkd(row.id))
+            all.push_back({row.http_address, "chunkd", node->online()});
+    }
+    std::erase_if(all, [](const ScrapeTarget& one) {
+        return one.address.empty() || one.address.ends_with(":0");
+    });
+    return all;
+}
+
+void add_target_metrics(const Leader& leader, const Facts& facts, Metrics& out) {
+    std::map<std::string, bool> online;  // a lost server and its successor may share an address
+    for (const ScrapeTarget& one : targets_of(leader, facts)) online[one.address] |= one.is_online;
+    for (const auto& [address, is_online] : online) {
+        out.gauge("target_online",
+                  "1 while the leader hears the server that has this HTTP address",
+                  is_online ? 1 : 0,
+                  {{"target", address}});
+    }
+}
+
 Json writes_json(const WriteFigures& writes) {
     return {{"value_size_stats", std::vector<Json>(writes.sizes.begin(), writes.sizes.end())},
             {"write_latency_stats",
@@ -139,6 +180,8 @@ void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
     Office* office = here.office();
     Metrics out(metad_name(here.self()), here.service.requests());
     out.gauge("raft_is_leader", "1 on the metadata leader", office != nullptr ? 1 : 0);
+    out.gauge(
+        "raft_has_leader", "1 while this metad knows a leader", here.consensus.leader() ? 1 : 0);
     out.gauge("raft_term", "Current Raft term", raft.term.value);
     out.gauge("raft_commit_index", "Index of the last committed Raft entry", raft.commit.value);
     out.gauge("raft_last_index", "Index of the last Raft log entry", raft.last.value);
@@ -160,8 +203,10 @@ void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
     out.gauge("api_latency_ms",
               "p99 request latency over the last minute",
               as_ms(here.service.requests().lately().quantile(0.99)));
-    if (office != nullptr && office->health.last_report())
+    if (office != nullptr && office->health.last_report()) {
         add_cluster_metrics(*office->health.last_report(), out);
+        add_target_metrics(office->leader, office->health.last_report()->facts, out);
+    }
     if (office != nullptr) add_tree_metrics(here.state, out);
     if (office != nullptr) add_mirror_metrics(*office, out);
     if (office == nullptr || here.group() != 0) return done(out.answer());
@@ -214,21 +259,13 @@ void slow_requests(Office& at, const ApiRequest&, const ApiDone& done) {
     done(api_list(items));
 }
 
-// For Prometheus' http_sd_configs. A node that is down stays a target; one that was removed goes.
+// For Prometheus' http_sd_configs.
 void scrape_targets(Office& at, const ApiRequest&, const ApiDone& done) {
     at.health.report([&at, done](const Report& report) {
         std::vector<Json> groups;
-        const auto add = [&groups](const std::string& address, const char* role) {
-            if (address.empty() || address.ends_with(":0")) return;
+        for (const ScrapeTarget& one : targets_of(at.leader, report.facts)) {
             groups.push_back(
-                {{"targets", std::vector<Json>(1, address)}, {"labels", {{"role", role}}}});
-        };
-        for (const auto& member : report.facts.group.members) {
-            const auto seen = report.facts.seen.find(metad_name(member.node));
-            if (seen != report.facts.seen.end()) add(seen->second.status.http_address, "metad");
-        }
-        for (const NodeRow& row : at.leader.node_rows()) {
-            if (report.facts.chunkd(row.id) != nullptr) add(row.http_address, "chunkd");
+                {{"targets", std::vector<Json>(1, one.address)}, {"labels", {{"role", one.role}}}});
         }
         done({200, groups});
     });

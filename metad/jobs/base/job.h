@@ -24,6 +24,8 @@ struct JobContext {
     LeaderParts parts;  // the Leader and its services
     Asker& asker;       // sends queries to other daemons
     EventSink report_event;
+    // Sends a request to the leader of group 0, which may be this one. `done` may come from inside.
+    std::function<void(const ApiRequest&, const ApiDone& done)> ask_cluster;
 };
 
 class Job {

@@ -7,7 +7,7 @@
 
 namespace lumeofs::metad {
 
-TreeJobs::TreeJobs(const JobContext& context) : parts_(context.parts) {
+TreeJobs::TreeJobs(const JobContext& context) : context_(context) {
     parts_.names.on_tree_job = lifetime_.guard([this] {
         has_new_job_ = true;
         parts_.leader.loop.post(lifetime_.guard([this] { tick(); }));
@@ -25,7 +25,7 @@ void TreeJobs::tick() {
         has_new_job_ = !jobs.empty() && record::WriteFence::exists(parts_.leader.records());
         for (const wire::TreeJobT& job : jobs) {
             if (job.ended_ns == 0 && !runs_.contains(job.id))
-                runs_[job.id] = std::make_shared<TreeRun>(parts_, job.id, running_);
+                runs_[job.id] = std::make_shared<TreeRun>(context_, job.id, running_);
         }
     }
     running_ = runs_.size();

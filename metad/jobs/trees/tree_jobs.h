@@ -19,7 +19,8 @@ public:
     void tick() override;
 
 private:
-    const LeaderParts parts_;
+    const JobContext context_;
+    const LeaderParts& parts_ = context_.parts;
     size_t running_ = 0;
     bool has_new_job_ = true;  // possibly
     std::map<uint64_t, std::shared_ptr<TreeRun>> runs_;

@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/base/text.h"
+#include "metad/jobs/trees/job_notice.h"
 #include "metad/namespace/records/tree_job.h"
 #include "metad/namespace/records/write_fence.h"
 #include "metad/service/namespace_service.h"
@@ -19,8 +20,8 @@ constexpr size_t kEntriesReadPerStep = 4;  // bounds a task that finds nothing t
 
 }  // namespace
 
-TreeRun::TreeRun(const LeaderParts& parts, uint64_t id, const size_t& running)
-    : parts_(parts), id_(id), running_(running) {
+TreeRun::TreeRun(const JobContext& context, uint64_t id, const size_t& running)
+    : context_(context), id_(id), running_(running) {
     leader_.loop.post(continuation());
 }
 
@@ -89,6 +90,7 @@ void TreeRun::advance() {
     }
     if (!leader_.state.try_read([this] { own_snapshot_ = own_snapshot(); }, continuation())) return;
     if (job_.is_complete || is_walk_over_) return end();
+    if (!is_announced_ && job_.done == 0 && job_.errc == 0) return announce();
     if (job_.errc == 0 && failure_.is_ok()) failure_ = check_rights();
     if (job_.errc == 0 && !failure_.is_ok()) return stop(failure_);
     if (job_.errc != 0 && job_.staging == 0) return end();
@@ -100,6 +102,20 @@ void TreeRun::advance() {
     }
     if (!failure_.is_ok()) return end();
     walk_ ? walk() : begin_walk();
+}
+
+// An administrator's job waits for group 0, like any admin command. Others need only their volume.
+void TreeRun::announce() {
+    Json notice;
+    if (!leader_.state.try_read([&] { notice = job_notice(leader_, job_); }, continuation()))
+        return;
+    const auto answered = [this](const ApiAnswer& answer) {
+        const bool is_away =
+            answer.error_code() == "no_leader" || answer.error_code() == "unreachable";
+        is_announced_ = !is_away || !job_.request->client->is_admin;
+        leader_.loop.after(is_announced_ ? 0 : kBeat, continuation());
+    };
+    context_.ask_cluster({"POST", "/login/job", notice}, lifetime_.guard(answered));
 }
 
 void TreeRun::begin_walk() {

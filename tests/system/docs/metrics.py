@@ -14,6 +14,7 @@ EXPORTERS = {
     ("metad", "add_cluster_metrics"): "The leader",
     ("metad", "add_expiry_metrics"): "The leader",
     ("metad", "add_mirror_metrics"): "The leader",
+    ("metad", "add_target_metrics"): "The leader",
     ("metad", "add_tree_metrics"): "The leader",
     ("metad", "add_writer_metrics"): "The leader",
     ("metad", "add_space_metrics"): "The leader",

@@ -126,6 +126,7 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
          set_in_status(f, "certificate_expiry_seconds", 1);
          f.access.now = kDay;
      }},
+    {"GATEWAY_DOWN", [](Facts& f) { f.access.gateways.emplace_back(); }},
     {"FORMER_METAD_HAS_KEY", [](Facts& f) { f.access.former_metads.emplace_back(); }},
     {"EXPORT_SHADOWED", [](Facts& f) { f.access.shadowed_export = "rule 2"; }},
     {"EXPORT_MISSING",
