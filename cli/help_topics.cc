@@ -10,9 +10,9 @@ struct Topic {
 };
 
 constexpr Topic kTopics[] = {
-    {"Cluster health", " status explain doctor events mute support-bundle "},
+    {"Cluster health", " status explain doctor events notify mute support-bundle "},
     {"Setup and servers",
-     " cluster nodes node host disk raft volume upgrade vip init join config dev "},
+     " cluster nodes node host disk gateway raft volume upgrade vip init join config dev "},
     {"Data maintenance", " recovery rebalance gc scrub chunks chunk verify "},
     {"Files and directories",
      " file upload download ls cat clone rm chown job dirstat largest policy quota "},
@@ -24,6 +24,9 @@ constexpr Topic kTopics[] = {
 constexpr std::string_view kExamples[] = {
     "status --watch",
     "explain NODE_DOWN",
+    "notify /usr/local/bin/lumeofs-mail",
+    "gateway remove h4",
+    "key confirm /media/safe/cluster.key",
     "mute NODE_DOWN datanode-2 --for 2h",
     "node maintenance datanode-2 --hours 2",
     "node maintenance datanode-2 --end",

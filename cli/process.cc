@@ -6,6 +6,7 @@
 #include <sched.h>
 #include <signal.h>
 #include <spawn.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -48,6 +49,15 @@ void await_arguments(pid_t pid) {
 // Reaps a child; true if `pid` was ours and has ended.
 bool reap(pid_t pid, int* status) { return waitpid(pid, status, WNOHANG) == pid; }
 
+// Unlike a pipe, it cannot block us when the program does not read.
+Result<int> memory_file(const std::string& text) {
+    const int fd = memfd_create("input", MFD_CLOEXEC);
+    if (fd >= 0 && pwrite(fd, text.data(), text.size(), 0) == std::ssize(text)) return fd;
+    const Status error = failed("cannot store a program's input", errno);
+    if (fd >= 0) close(fd);
+    return error;
+}
+
 }  // namespace
 
 Result<pid_t> start_program(const Program& program) {
@@ -57,12 +67,18 @@ Result<pid_t> start_program(const Program& program) {
     }
     arguments.push_back(nullptr);
     const std::string log = program.log_file.empty() ? "/dev/null" : program.log_file;
+    LFS_ASSIGN(const int input, program.input ? memory_file(*program.input) : Result<int>(-1));
 
     posix_spawn_file_actions_t files;
     posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_addopen(&files, 1, log.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0644);
-    posix_spawn_file_actions_adddup2(&files, 1, 2);
+    if (program.input) {
+        posix_spawn_file_actions_adddup2(&files, input, 0);
+    } else {
+        posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
+        posix_spawn_file_actions_addopen(
+            &files, 1, log.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0644);
+        posix_spawn_file_actions_adddup2(&files, 1, 2);
+    }
     posix_spawn_file_actions_addclosefrom_np(&files, 3);
     if (program.is_daemon) posix_spawn_file_actions_addchdir_np(&files, "/");
     posix_spawnattr_t attributes;
@@ -79,6 +95,7 @@ Result<pid_t> start_program(const Program& program) {
         posix_spawnp(&pid, arguments[0], &files, &attributes, arguments.data(), environ);
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&attributes);
+    if (input >= 0) close(input);
     if (error != 0) return failed("cannot start " + program.arguments[0], error);
     await_arguments(pid);
     return pid;
@@ -92,7 +109,7 @@ Result<int> run_program(const Program& program, Nanos patience) {
     while (!reap(pid, &status)) {
         const Nanos left = deadline - time_now();
         if (left <= 0) {
-            kill(pid, SIGKILL);  // not waited for: it may hang in the kernel
+            kill(program.input ? -pid : pid, SIGKILL);  // not waited for: it may hang in the kernel
             if (fd >= 0) close(fd);
             return Status(Errc::timeout, program.arguments[0] + " did not exit in time");
         }

@@ -7,6 +7,7 @@
 
 #include <sys/types.h>
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,9 @@ struct Program {
     std::vector<std::string> arguments;  // [0] is the path of the program
     std::string log_file;                // stdout and stderr are appended; "" = /dev/null
     bool is_daemon = false;              // it runs in /, so that it keeps no mount busy
+    // Its standard input. It then writes to our output instead of `log_file`, and a timeout also
+    // kills its children.
+    std::optional<std::string> input = {};
 };
 
 // Starts it in the background (own session, stdin from /dev/null).

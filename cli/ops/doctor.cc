@@ -9,6 +9,7 @@
 #include "cli/dev_advice.h"
 #include "cli/encryption.h"
 #include "cli/ops/ops.h"
+#include "cli/ops/safeguards.h"
 
 namespace lumeofs::cli {
 namespace {
@@ -208,9 +209,11 @@ int doctor(Call& call) {
     Visit visit;
     const ApiAnswer health = call.ask("GET /cluster/health");
     std::vector<Json> known;
+    std::vector<MissingSafeguard> missing;
     if (health.is_ok()) {
         visit.findings = health.json["problems"].items();
         known = call.ask("GET /nodes").json["items"].items();
+        missing = missing_safeguards(call);
     } else {
         const std::vector<ApiAnswer> metads = call.ask_metads();
         if (std::ranges::none_of(metads, &ApiAnswer::is_ok)) return call.complain(health);
@@ -238,6 +241,8 @@ int doctor(Call& call) {
     look_at_hosts(visit);
     look_at_releases(visit);
     look_at_vip(call, visit);
+    for (const MissingSafeguard& one : missing)
+        visit.find(kAdvice, one.title, one.impact, one.help, one.command);
     const Json found = {{"nodes", visit.nodes},
                         {"links", visit.links},
                         {"can_mount", access("/dev/fuse", R_OK | W_OK) == 0},
@@ -245,7 +250,7 @@ int doctor(Call& call) {
     call.tell({200, found}, [&visit](const Json& all) {
         return table_text(all["nodes"],
                           "NODE=id ADDRESS=address RELEASE=release DISK-P99=io_latency_ms") +
-               format("\nchecked {}, clocks, disks, releases and settings: {}\n",
+               format("\nchecked {}, clocks, disks, releases, settings and backups: {}\n",
                       count_text(visit.links, "link"),
                       count_text(visit.findings.size(), "finding")) +
                (all["can_mount"].flag()

@@ -69,6 +69,10 @@ Run extend_token, replace_token, print_token, create_token, list_tokens, revoke_
     rotate_key, renew_key, retire_keys, show_audit;
 // certificate.cc: HTTPS
 Run give_certificate;
+// key_copy.cc: the saved cluster key
+Run confirm_key_copy;
+// notify.cc: a command for each change of health; gateways.cc: the S3 gateways
+Run notify, list_gateways, remove_gateway;
 // joining.cc: the first key of a host
 Run init_cluster, join_cluster;
 // mounts.cc: the mounts of this host
@@ -83,6 +87,7 @@ Run top, show_stats, show_profile, show_slow, show_metrics;
 inline Show as_table(std::string_view columns) {
     return [columns](const Json& list) { return table_text(list["items"], columns); };
 }
+ApiAnswer ask_status(Call& call);  // also without a leader
 std::string problems_text(const Json& problems);
 std::vector<std::string> addresses_of(const Json& nodes);
 

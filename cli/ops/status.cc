@@ -68,13 +68,25 @@ std::string kept_text(const Json& status) {
                   size_text(status["trash"]["bytes"].number()));
 }
 
+// They differ by the holes of sparse files.
+std::string data_size_text(const Json& data) {
+    const std::string length = size_text(data["bytes"].number());
+    const Json stored = data["stored_bytes"];
+    const bool is_same = stored.is_null() || size_text(stored.number()) == length;
+    return is_same ? length : format("{} stored, {} in length", size_text(stored.number()), length);
+}
+
 std::string gateways_text(const Json& status) {
     std::string text;
     for (const Json& gateway : status["s3_gateways"].items()) {
-        text += format("s3         gateway {} on {} is {}\n",
-                       printable(gateway["url"].text()),
-                       printable(gateway["host"].text()),
-                       gateway["online"].flag() ? "online" : "not responding");
+        text +=
+            format("s3         gateway {} on {} is {}\n",
+                   printable(gateway["url"].text()),
+                   printable(gateway["host"].text()),
+                   gateway["online"].flag()               ? "online"
+                   : gateway["state"].text() == "stopped" ? "stopped"
+                   : gateway["state"].text() == "unknown" ? "expected to report to the new leader"
+                                                          : "not responding");
     }
     return text;
 }
@@ -110,27 +122,13 @@ std::string status_text(const Json& status) {
                   age_text(status["raft"]["leads_seconds"]),
                   count_text(status["clients"]["total"].number(), "client"),
                   count_text(data["files"].number(), "inode"),
-                  size_text(data["bytes"].number())) +
+                  data_size_text(data)) +
            format("datanodes  {} chunk servers online; {} of {} free after replication\n",
                   part("chunkds"),
                   size_text(space["usable_free_bytes"].number()),
                   size_text(space["usable_bytes"].number())) +
            gateways_text(status) + classes_text(space["classes"].items()) +
            encryption_text(status) + kept_text(status);
-}
-
-ApiAnswer ask_status(Call& call) {
-    ApiAnswer answer = call.ask("GET /cluster/status");
-    if (answer.error_code() == "no_leader") {
-        const std::vector<ApiAnswer> metads = call.ask_metads();
-        const auto runs = [](const ApiAnswer& one) {
-            return one.is_ok() || !one.json["waits_for"].is_null();
-        };
-        if (std::ranges::any_of(metads, runs)) answer = {200, judge_group(metads)};
-    }
-    if (answer.is_ok())
-        answer.json.set("problems", with_dev_advice(call, answer.json["problems"].items()));
-    return answer;
 }
 
 int tell_nagios(const ApiAnswer& answer) {
@@ -202,6 +200,20 @@ std::string problems_text(const Json& problems) {
         }
     }
     return text;
+}
+
+ApiAnswer ask_status(Call& call) {
+    ApiAnswer answer = call.ask("GET /cluster/status");
+    if (answer.error_code() == "no_leader") {
+        const std::vector<ApiAnswer> metads = call.ask_metads();
+        const auto runs = [](const ApiAnswer& one) {
+            return one.is_ok() || !one.json["waits_for"].is_null();
+        };
+        if (std::ranges::any_of(metads, runs)) answer = {200, judge_group(metads)};
+    }
+    if (answer.is_ok())
+        answer.json.set("problems", with_dev_advice(call, answer.json["problems"].items()));
+    return answer;
 }
 
 int show_status(Call& call) {

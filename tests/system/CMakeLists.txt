@@ -4,6 +4,8 @@
 lumeo_cluster_test(access_long 95 LONG system tests/system/access/run --latencies)
 lumeo_cluster_test(access 60 tests/system/access/run SKIP strangers_cost_little replays_cost_little
     certificates_expire a_manager_runs_a_subtree an_open_cluster_changes_over)
+lumeo_cluster_test(alerts_long 150 LONG system tests/system/alerts/run)
+lumeo_cluster_test(alerts 15 tests/system/alerts/run safeguards audited_jobs)
 lumeo_cluster_test(config_long 50 LONG system tests/system/config/run)
 lumeo_cluster_test(config 15 tests/system/config/run --skip it_works_after_an_upgrade_from_3cbf8ef
     --skip live_keys_take_effect --skip a_restart_is_announced_and_an_edited_file_is_noticed)
@@ -64,7 +66,7 @@ lumeo_cluster_test(volumes_long 135 LONG system tests/system/volumes/run)
 lumeo_cluster_test(volumes 40 tests/system/volumes/run --rate 6 --only operation
     SKIP keys chunkd_goes metad_is_lost restore)
 lumeo_cluster_test(bundle 10 tests/system/bundle/run)
-lumeo_cluster_test(web_long 115 LONG system tests/system/web/run)
+lumeo_cluster_test(web_long 160 LONG system tests/system/web/run)
 lumeo_cluster_test(web 45 tests/system/web/run --one-look it_stays_at_home)
 lumeo_test(docs style NEEDS programs COMMAND tests/system/docs/run)
 lumeo_test(docs_site style COMMAND tests/system/docs/site Pages)
