@@ -33,7 +33,7 @@ export function forecast(all) {
 
 // By their names in the API.
 const MEASURES = {
-  stored: { label: "stored", amount: (one) => one.stored_bytes },
+  stored: { label: "stored", amount: (one) => one.stored_bytes ?? one.bytes },
   bytes: { label: "length", amount: (one) => one.bytes },
   inodes: { label: "inodes", amount: (one) => one.files + one.dirs },
 };
@@ -55,7 +55,8 @@ function largest(volume, query) {
   ];
   const up = h("a", { href: addressWith({ path: path.replace(/\/[^/]*$/, "") || "/" }) }, "up");
   const links = Object.entries(MEASURES).map(([name, one]) => [one.label, addressWith({ by: name })]);
-  const asked = `/dirstat/largest?path=${encodeName(path)}&by=${by}&count=10&${volume.parameter}`;
+  const order = by === "stored" ? "" : `&by=${by}`; // an older leader refuses this default
+  const asked = `/dirstat/largest?path=${encodeName(path)}${order}&count=10&${volume.parameter}`;
   return section(
     ["Largest directories", h("span.aside.first", path !== "/" && ["in ", h("span.path", path), " · ", up]),
       volume.links, choices("Order of directories", label, links)],

@@ -18,7 +18,8 @@ function snapshotTable({ items, next }) {
   return [
     table(items.slice(-SHOWN).reverse(), {
       Directory: (one) => h("span.path", one.path),
-      Name: (one) => h("b.text", one.name),
+      Name: (one) => [h("b.text", one.name),
+        one.locked_until_at && h("div.small", "locked until ", time(one.locked_until_at))],
       Created: (one) => time(one.created_at),
       "#Files": (one) => whole(one.files),
       "#Size": (one) => size(one.bytes),
