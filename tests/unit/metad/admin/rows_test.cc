@@ -26,15 +26,16 @@ TEST_CASE("no question reads more than 2,000 rows in one task") {
     for (const Route& route : kRoutes) {
         if (!route.text.starts_with("GET ") || route.text.starts_with("GET /file")) continue;
         std::string path(route.text.substr(4, route.text.find(' ', 4) - 4));
-        if (path == "/keys" || path.starts_with("/login/")) continue;  // this cluster has none
-        if (path.starts_with("/backup")) continue;                     // nor a folder
-        if (path.starts_with("/mirrors/")) continue;                   // nor a second site
-        if (path == "/nodes/*/disks") continue;                        // the chunkd answers it
+        if (path.starts_with("/keys") || path.starts_with("/login/")) continue;  // it has none
+        if (path.starts_with("/backup")) continue;                               // nor a folder
+        if (path.starts_with("/mirrors/")) continue;  // nor a second site
+        if (path == "/nodes/*/disks") continue;       // the chunkd answers it
         if (path == "/volumes/*") path = "/volumes/default";
         if (path.find('*') != path.npos) path.replace(path.find('*'), 1, std::to_string(t.lost));
         questions.push_back({"GET", path});
         if (route.text.find("limit") != path.npos) questions.back().arguments.set("limit", 1'000);
         if (route.text.ends_with(" path")) questions.back().arguments.set("path", "/");
+        if (path == "/snapshots/versions") questions.back().arguments.set("path", "/large");
         if (path == "/snapshots/diff") questions.back().arguments.set("path", "/").set("from", "s");
     }
     uint64_t most_of_all = 0;
