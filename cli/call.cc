@@ -175,7 +175,8 @@ int Call::complain(const ApiAnswer& error) const {
                    "--dir DIR of a local one: {}\n",
                    guess_);
     }
-    return nobody ? kExitUnreachable : error.status == 400 ? kExitUsage : kExitTrouble;
+    if (nobody) return kExitUnreachable;
+    return error.status == 400 || error.status == 413 ? kExitUsage : kExitTrouble;
 }
 
 }  // namespace lumeofs::cli

@@ -11,7 +11,7 @@
 #include <set>
 
 #include "cli/change_summary.h"
-#include "cli/format.h"
+#include "cli/cluster_watch.h"
 #include "cli/host_barrier.h"
 #include "cli/job_progress.h"
 #include "cli/owners.h"
@@ -399,6 +399,7 @@ Status open_session(Call& call, RemoteFs& fs) {
 int upload(Call& call) {
     return with_remote(call, [&call](RemoteFs& fs, const std::string& remote) {
         const std::string local = call["local"].text();
+        const ClusterWatch watch(call);
         Report report("upload");
         auto there = fs.find(remote);
         const bool into = there && is_directory(*there);

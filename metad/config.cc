@@ -59,6 +59,7 @@ ExportRules read_exports(JsonConfig& json) {
     ExportRules rules;
     for (JsonConfig& line : json.sections("exports")) {
         ExportRule& rule = rules.emplace_back(ExportRule{line.required_text("network")});
+        rule.network = standard_network(rule.network);
         if (!Network::parse(rule.network)) line.refuse("network", Network::kExpected);
         // Kept as written: normalizing it could export more than release 0.2.0 did.
         rule.path = line.text("path", "/");

@@ -30,6 +30,7 @@ ApiAnswer answer_of(const std::string& address, const RpcReply& reply, Nanos pat
     }
     if (reply.status.code() == Errc::unavailable)
         return not_leader("");  // dropped with a leadership
+    if (reply.status.code() == Errc::toobig) return api_error(reply.status);
     if (!reply.status.is_ok()) return unreachable(address, reply.status);
     const auto head = wire::decode<wire::AdminReply>(reply.body);
     if (!head) return unreachable(address, head.status());

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/base/text.h"
+#include "common/base/words.h"
 #include "common/wire/codec.h"
 #include "common/wire/frame.h"
 #include "common/wire/messages.h"
@@ -65,7 +66,11 @@ void Router::add(std::string_view route, Right right, Handler handler) {
 
 void Router::on_request(const RpcRequest& request, const RpcPeer& from) {
     if (request.body.size() > 2 * kMaxArgumentBytes) {
-        return request.responder.reply(Status(Errc::toobig, "the request is too long"));
+        return request.responder.reply(
+            Status(Errc::toobig,
+                   fmt::format("the request is too long: it has {}, and the limit is {}",
+                               size_text(request.body.size()),
+                               size_text(2 * kMaxArgumentBytes))));
     }
     const auto message = wire::decode<wire::AdminRequest>(request.body);
     if (!message) return request.responder.reply(message.status());

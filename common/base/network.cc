@@ -3,9 +3,11 @@
 
 #include <arpa/inet.h>
 
+#include <bit>
 #include <cstring>
 #include <string>
 
+#include "common/base/text.h"
 #include "common/base/words.h"
 
 namespace lumeofs {
@@ -37,6 +39,19 @@ bool Network::covers(const Network& other) const {
         if (((other.bytes_[bit / 8] ^ bytes_[bit / 8]) & (0x80 >> bit % 8)) != 0) return false;
     }
     return bits_ <= other.bits_;
+}
+
+std::string standard_network(std::string_view text) {
+    std::string given(trim(text));
+    if (given == "*") return "::/0";
+    const size_t slash = given.find('/');
+    in_addr mask = {};
+    if (slash == given.npos || given.find_first_not_of("0123456789./") != given.npos ||
+        inet_pton(AF_INET, given.c_str() + slash + 1, &mask) != 1)
+        return given;
+    const uint32_t bits = ntohl(mask.s_addr);
+    if (std::countl_one(bits) != std::popcount(bits)) return given;
+    return given.substr(0, slash + 1) + std::to_string(std::popcount(bits));
 }
 
 bool is_loopback(std::string_view address) {

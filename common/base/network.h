@@ -4,6 +4,7 @@
 
 #include <array>
 #include <optional>
+#include <string>
 #include <string_view>
 
 namespace lumeofs {
@@ -21,6 +22,10 @@ private:
     std::array<unsigned char, 16> bytes_{};  // of IPv6, in which IPv4 has ::ffff:0:0/96
     unsigned bits_ = 128;
 };
+
+// Rewrites `*` and a netmask, as in 10.0.0.0/255.0.0.0, for Network::parse(). Only this form may be
+// stored, because every release reads it. Other text is only trimmed.
+std::string standard_network(std::string_view text);
 
 // Only this host reaches HOST:PORT.
 bool is_loopback(std::string_view address);

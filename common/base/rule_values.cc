@@ -7,6 +7,29 @@
 #include "common/base/text.h"
 
 namespace lumeofs {
+namespace {
+
+// A time keeps its capitals: `1M` is ambiguous.
+Result<std::string> canonical_policy_field(std::string_view field) {
+    constexpr std::string_view kCold = "cold=";
+    std::string lower(field);
+    for (char& c : lower) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+    if (!lower.starts_with(kCold)) return lower;
+    LFS_ASSIGN(const Nanos span, parse_duration(field.substr(kCold.size())));
+    return std::string(kCold) + span_text(span);
+}
+
+Result<std::string> canonical_policy(std::string_view text) {
+    for (std::string all;; all += ',') {
+        const size_t comma = text.find(',');
+        LFS_ASSIGN(const std::string field, canonical_policy_field(trim(text.substr(0, comma))));
+        all += field;
+        if (comma == text.npos) return all;
+        text.remove_prefix(comma + 1);
+    }
+}
+
+}  // namespace
 
 bool is_quota_limit(std::string_view name) {
     return name.starts_with(kQuotaPrefix) &&
@@ -21,19 +44,11 @@ Result<std::string> canonical_rule_value(std::string_view name, std::string_view
         LFS_ASSIGN(const uint64_t hard, parse_size(value.substr(colon + 1)));
         return std::to_string(first) + ":" + std::to_string(hard);
     }
-    std::string prefix, suffix;
-    if (name == kPolicyName) {
-        value = trim(value);
-        if (value.find(",cold=") == value.npos) return std::string(value);
-        prefix = value.substr(0, value.find('=') + 1);
-        suffix = value.substr(std::min(value.find(',', prefix.size()), value.size()));
-        value.remove_suffix(suffix.size());
-    } else if (name != kTrashName &&
-               !(name.starts_with(kQuotaPrefix) && name.ends_with(".grace"))) {
+    if (name == kPolicyName) return canonical_policy(value);
+    if (name != kTrashName && !(name.starts_with(kQuotaPrefix) && name.ends_with(".grace")))
         return std::string(value);
-    }
-    LFS_ASSIGN(const Nanos span, parse_duration(value.substr(prefix.size())));
-    return prefix + span_text(span) + suffix;
+    LFS_ASSIGN(const Nanos span, parse_duration(value));
+    return span_text(span);
 }
 
 }  // namespace lumeofs

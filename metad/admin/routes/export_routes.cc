@@ -12,7 +12,7 @@ using ExportEdit = std::function<Status(record::ExportTable&)>;
 
 Result<ExportRule> requested_rule(const ApiRequest& request) {
     const Json& given = request.arguments;
-    const std::string network(trim(given["network"].text()));
+    const std::string network = standard_network(given["network"].text());
     if (!Network::parse(network) || network.find('\0') != std::string::npos)
         return Status(
             Errc::inval,
@@ -108,9 +108,18 @@ void change_exports(Office& at,
                                      : risk_of_exports(at.leader, table.rules, clients);
         if (!risk.empty())
             return done(api_error(409, "conflict", risk + ". To proceed, add --anyway"));
+        const size_t count = table.rules.size();
         at.leader.propose(table.save(), [=, &at](const Status& saved) {
             if (saved.code() == Errc::conflict)
                 return change_exports(at, request, edit, done, overrides_files);
+            if (saved.code() == Errc::toobig) {
+                return done(api_error(
+                    Status(Errc::toobig,
+                           fmt::format("{} export rules exceed the limit of {} for all rules: use "
+                                       "fewer, wider networks",
+                                       count,
+                                       size_text(record::ExportTable::kBytesMax)))));
+            }
             saved.is_ok() ? list_exports(at, request, done) : done(api_error(saved));
         });
     });

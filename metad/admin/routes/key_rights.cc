@@ -139,9 +139,9 @@ Status read_expiry(const ApiRequest& request, Nanos now, wire::CredentialT* key)
 Status read_bounds(const ApiRequest& request, Nanos now, wire::CredentialT* key) {
     const std::string networks = request.arguments["net"].text();
     for (size_t at = 0; !request.arguments["net"].is_null() && at <= networks.size();) {
-        const auto& one =
-            key->networks.emplace_back(networks.substr(at, networks.find(',', at) - at));
-        if (!Network::parse(one)) return wrong_argument(request, "net", Network::kExpected);
+        const std::string one = networks.substr(at, networks.find(',', at) - at);
+        if (!Network::parse(key->networks.emplace_back(standard_network(one))))
+            return wrong_argument(request, "net", Network::kExpected);
         at += one.size() + 1;
     }
     const bool joins = Role{key->role} == Role::join;

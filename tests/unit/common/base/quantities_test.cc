@@ -136,6 +136,9 @@ TEST_CASE("rule values are translated, because the grammar of the Raft log never
     CHECK(*canonical_rule_value(kQuotaBytesName, "1.5KiB:2 kB\n") == "1536:2000");
     CHECK(*canonical_rule_value(kTrashName, "1w") == "7d");
     CHECK(*canonical_rule_value(kPolicyName, "ec:4+2,cold=1h30m") == "ec:4+2,cold=90m");
+    CHECK(*canonical_rule_value(kPolicyName, " Replica:3@SSD, Cold=7 days , EC:4+2@hdd\n") ==
+          "replica:3@ssd,cold=7d,ec:4+2@hdd");
+    CHECK(!canonical_rule_value(kPolicyName, "EC:4+2, COLD=1M"));
     CHECK(!canonical_rule_value(kQuotaInodesName, "1:2:3"));
     CHECK(!parse_span("1w"));
     CHECK(!parse_policy("ec:4+2,cold=1h30m"));
