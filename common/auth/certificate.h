@@ -18,6 +18,8 @@ namespace lumeofs::auth {
 // A certificate and its key. Daemons that have a key but no `tls` setting serve it.
 inline constexpr const char* kHostCertificateFile = "/etc/lumeofs/https.pem";
 
+inline constexpr int kUsualCertificateDays = 3'650;
+
 struct Certificate {
     std::string certificate, key;
 };

@@ -43,6 +43,25 @@ Result<std::string> read_private_file(const std::string& path) {
     return std::string(as_text(*bytes));
 }
 
+// A metad cannot write root's key files. So whoever can read the cluster key renews such a file
+// when its generation is retired. A revoked key stays revoked, since it keeps its ID.
+Tokens renewed_from_cluster_key(const std::string& path, const Tokens& tokens) {
+    const Token& key = tokens.front();
+    const bool is_idle =
+        key.role == Role::client || key.role == Role::admin || key.role == Role::metrics;
+    if (!is_idle || path != key_file_of(key.role)) return tokens;
+    const Result<Tokens> held = read_key_file_as_guest(key_file_of(Role::metad), {Role::metad});
+    if (!held) return tokens;
+    const ClusterKeys cluster(*held);
+    const Token renewed = cluster.token_for(key.role, {}, key.id);
+    if (renewed.cluster_id_high != key.cluster_id_high ||
+        renewed.cluster_id_low != key.cluster_id_low ||
+        key.generation >= cluster.oldest().generation)
+        return tokens;
+    ignore(write_key_file(path, {renewed}), "the next reader derives it again");
+    return {renewed};
+}
+
 }  // namespace
 
 std::string key_file_of(Role role, std::string_view directory) {
@@ -72,7 +91,8 @@ Result<Tokens> read_key_file_as_guest(const std::string& path, std::initializer_
     }
     if (!all) return wrong_file(path, "is empty: a key is one line that begins with lfs1.");
     const Token& key = all->current();
-    if (std::ranges::count(roles, key.role) != 0) return all->tokens();
+    if (std::ranges::count(roles, key.role) != 0)
+        return renewed_from_cluster_key(path, all->tokens());
     const Role wanted = *roles.begin();
     return wrong_file(
         path,

@@ -15,6 +15,7 @@ std::string key_file_of(Role role, std::string_view directory = kKeyDirectory);
 
 // The key must be of one of these roles. From then on this process leaves no core, and no other
 // program of its user can look into it. Errors are Errc::config, and say what to do.
+// On a metad host, a retired client.key, admin.key or metrics.key in kKeyDirectory is renewed.
 Result<Tokens> read_key_file(const std::string& path, std::initializer_list<Role> roles);
 // The same for a library: the process is another's, and stays as it is.
 Result<Tokens> read_key_file_as_guest(const std::string& path, std::initializer_list<Role> roles);

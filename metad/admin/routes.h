@@ -78,7 +78,8 @@ Json own_backups(const Here& here);
 Nanos last_backup(const Here& here);
 Json restored_to(const Leader& leader);
 // tokens.cc, keys.cc, audit.cc: who may come in
-AskHere hold_key, give_tickets, check_token;
+AskHere hold_key, give_tickets, check_token, issue_host_certificate;
+AskLeader forget_former_metads;
 AskLeader list_tokens, create_token, revoke_token, enrol, show_keys, rotate_key, retire_keys,
     renew_key, list_audit;
 AskLeader extend_token, replace_token, reissue_token;
@@ -278,7 +279,8 @@ inline constexpr Route kRoutes[] = {
     {"POST /exports/reset anyway", Right::admin, reset_exports},
     {"GET /keys", Right::admin, show_keys},
     {"POST /keys/rotate", Right::admin, rotate_key},
-    {"POST /keys/retire", Right::admin, retire_keys},
+    {"POST /keys/retire anyway", Right::admin, retire_keys},
+    {"DELETE /keys/former-metads/*", Right::admin, forget_former_metads},
     {"GET /audit limit after", Right::admin, list_audit},
     {"GET /keys/copy", Right::view, show_key_copy},
     {"POST /login/key-copy", Right::admin, record_key_copy},
@@ -289,6 +291,7 @@ inline constexpr Route kRoutes[] = {
     {"GET /login/s3 limit after", Right::glance, list_s3_keys},
     {"GET /login/s3/*", Right::glance, find_s3_key},
     {"POST /login/hold key", Right::admin, hold_key},
+    {"POST /login/certificate names", Right::admin, issue_host_certificate},
     {"POST /login/user session uid gid groups directory route arguments",
      Right::glance,
      answer_user},

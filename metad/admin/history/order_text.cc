@@ -103,6 +103,7 @@ constexpr std::pair<std::string_view, std::string_view> kOrderPhrases[] = {
     {"POST /cluster/stop", "stop the cluster|start the cluster"},
     {"POST /keys/rotate", "rotate the cluster key"},
     {"POST /keys/retire", "retire the old cluster keys"},
+    {"DELETE /keys/former-metads/*", "declare the cluster key on {*} safe"},
 };
 
 // Quoted, so that a name cannot pass for a part of the sentence.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The generations of the cluster key (metad/service/leader/porter.h), and what programs ask about
 // logins.
+#include "common/auth/certificate.h"
 #include "common/base/text.h"
 #include "common/base/words.h"
 #include "common/rpc/key_renewal.h"
@@ -77,13 +78,52 @@ void add_mounts_behind(Office& at, uint16_t current, std::vector<std::string>& b
     }
 }
 
+// The holders that are running, and so renew their keys by themselves.
+void add_running_behind(Office& at, uint16_t current, std::vector<std::string>& behind) {
+    Leader& leader = at.leader;
+    const auto is_online = [](const Json& gateway) { return gateway["online"].flag(); };
+    // A gateway's report does not name its key, so they are counted.
+    auto gateways = std::ranges::count_if(at.gateways.list(leader.loop.now()).items(), is_online);
+    std::vector<std::string> gateway_keys;
+    for (const auto& [id, key] : leader.state.credentials()) {
+        if (leader.passes.has_ended(id)) continue;
+        const NodeId chunkd{key.node};
+        if (key.generation >= current) {
+            gateways -= key.gateway ? 1 : 0;
+        } else if (key.gateway) {
+            gateway_keys.push_back(name_of(key));
+        } else if (chunkd && !leader.is_removed(chunkd) && leader.nodes.may_serve(chunkd)) {
+            behind.push_back(name_of(key));
+        }
+    }
+    if (gateways > 0) behind.insert(behind.end(), gateway_keys.begin(), gateway_keys.end());
+    for (const auto& [id, live] : leader.sessions) {
+        if (live.credential != 0 && live.key_generation < current &&
+            !leader.leases.is_dormant(id) && !leader.passes.has_ended(live.credential))
+            behind.push_back(client_name(leader.state, id));
+    }
+    for (const VolumeFacts& one : at.jobs.volumes.facts()) {
+        for (const Json& used : one.share["keys"].items()) {
+            const wire::CredentialT* key = leader.state.credential(used["id"].number());
+            if (key && used["generation"].number() < current && !leader.passes.has_ended(key->id))
+                behind.push_back(name_of(*key) + " on a mount of " + one.volume.name);
+        }
+    }
+}
+
 // Those who would be locked out if only the current generation counted.
-void find_behind(Office& at, const std::function<void(const std::vector<std::string>&)>& then) {
+void find_behind(Office& at,
+                 const std::function<void(const std::vector<std::string>&)>& then,
+                 bool only_running = false) {
     const uint16_t current = at.leader.settings.keys->current().generation;
     const auto uses_it = [current](const ApiAnswer& metad) {
         return metad.json["key_generation"].number() == current;
     };
     const auto add_others = [=, &at](std::vector<std::string> behind) {
+        if (only_running) {
+            add_running_behind(at, current, behind);
+            return then(behind);
+        }
         for (const auto& [id, key] : at.leader.state.credentials()) {
             if (at.leader.passes.has_ended(id) || at.leader.is_removed(NodeId{key.node})) continue;
             if (needs_reissue(key, current) && !key.manages) {
@@ -213,11 +253,11 @@ void rotate_key(Office& at, const ApiRequest&, const ApiDone& done) {
                       on_success(ended, [=, &at] { spread(at, key, ended); }));
 }
 
-void retire_keys(Office& at, const ApiRequest&, const ApiDone& done) {
+void retire_keys(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(auth::ClusterKeys* const keys, keys_of(at.here));
     if (const Status kept = follow_generations(at.leader.state, *keys); !kept.is_ok())
         return done(api_error(kept));
-    find_behind(at, [=, &at, current = keys->current().generation](const auto& behind) {
+    const auto retire = [=, &at, current = keys->current().generation](const auto& behind) {
         if (behind.empty()) return commit_generation(at, record::KeyStage::oldest, current, done);
         const std::span named(behind.begin(), std::min(behind.size(), kHoldersNamed));
         done(api_error(409,
@@ -228,7 +268,22 @@ void retire_keys(Office& at, const ApiRequest&, const ApiDone& done) {
                                    fmt::join(named, ", "),
                                    named.size() < behind.size() ? " and others" : ""),
                        "lumeofs key renew --key FILE"));
-    });
+    };
+    find_behind(at, retire, request.arguments["anyway"].flag());
+}
+
+// The administrator vouches for the disks of that host. It may have run several metads.
+void forget_former_metads(Office& at, const ApiRequest& request, const ApiDone& done) {
+    for (const record::FormerMetad& one : record::FormerMetad::load_all(at.leader.records())) {
+        if (one.host != request.subject) continue;
+        // Not from inside the apply of the erasure.
+        const Task next = [=, &at] {
+            at.leader.loop.post(
+                at.leader.guarded([=, &at] { forget_former_metads(at, request, done); }));
+        };
+        return at.leader.propose(one.save().as_erasure(), on_success(done, next));
+    }
+    show_keys(at, request, done);
 }
 
 // --- between programs
@@ -240,6 +295,18 @@ void hold_key(Here& here, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const auth::Token key, auth::parse_token(request.arguments["key"].text()));
     const Status kept = keys->hold(key);
     done(kept.is_ok() ? ApiAnswer{200, Json::object()} : api_error(kept));
+}
+
+// For a new host, which may never get the cluster key.
+void issue_host_certificate(Here& here, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const auth::ClusterKeys* const keys, keys_of(here));
+    if (!request.from.login.is_set()) return done(not_for_caller());
+    std::vector<std::string> names;
+    for (const Json& name : request.arguments["names"].items()) names.push_back(name.text());
+    LFS_OR_ANSWER(const auth::Certificate authority, auth::derive_authority(keys->current()));
+    const auto made = auth::issue_certificate(authority, names, auth::kUsualCertificateDays);
+    if (!made) return done(api_error(400, "bad_request", made.status().text()));
+    done({200, {{"pem", made->certificate + made->key}, {"authority", authority.certificate}}});
 }
 
 void give_tickets(Here& here, const ApiRequest& request, const ApiDone& done) {

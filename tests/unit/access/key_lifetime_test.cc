@@ -168,6 +168,53 @@ TEST_CASE("key lifetime: removed servers are reported until their keys have ende
     CHECK(!c.reports("FORMER_METAD_HAS_KEY"));
 }
 
+TEST_CASE("key lifetime: a forced retirement waits for running holders, and for no others") {
+    Locked c;
+    const auto client = c.mount(c.token({{"name", "web"}, {"root", true}}));
+    Intruder idle(c, c.token({{"name", "laptop"}}));
+    const ApiRequest force{"POST", "/keys/retire", {{"anyway", true}}};
+    c.kill_chunkd(3);
+    c.run_for(kMinute);
+    Intruder stubborn(c, c.token({{"name", "stubborn"}}));
+    REQUIRE(stubborn.enter() == Errc::ok);
+    REQUIRE(c.order({"POST", "/keys/rotate"}).is_ok());
+    CHECK(c.order(force).error_code() == "busy");
+    REQUIRE(c.order({"DELETE", "/tokens/stubborn"}).is_ok());
+    c.run_for(10 * kSecond);
+    CHECK(mentions(c.order({"POST", "/keys/retire"}).error_text(), "laptop"));
+    const ApiAnswer forced = c.order(force);
+    REQUIRE_MESSAGE(forced.json["oldest"].number() == 2, forced.error_text());
+    c.run_for(10 * kSecond);
+    made_file(*client, kRootInode, "a", 0600, 1 << 20);
+    CHECK(idle.api(idle.leader(), "GET", "/cluster/status").status == 403);
+}
+
+TEST_CASE("key lifetime: an administrator vouches for the disks of one former metad host") {
+    Locked c;
+    metad::Leader& leader = *c.leading().service().leader();
+    leader.loop.post([&leader] {
+        leader.propose(metad::record::FormerMetad{NodeId{7}, "wiped", 1}.save());
+        leader.propose(metad::record::FormerMetad{NodeId{8}, "wiped", 1}.save());
+        leader.propose(metad::record::FormerMetad{NodeId{9}, "stolen", 1}.save());
+    });
+    c.run_for(kSecond);
+    const Json keys = c.order({"DELETE", "/keys/former-metads/wiped"}).json;
+    REQUIRE(keys["former_metads"].items().size() == 1);
+    CHECK(keys["former_metads"].items()[0]["host"].text() == "stolen");
+    CHECK(keys["current"].number() == 1);
+}
+
+TEST_CASE("export rules beyond the limit of the table are refused with their cause") {
+    Locked c;
+    metad::ExportRules rules;
+    for (int i = 0; i < 140; ++i)
+        rules.push_back({"10.9.9." + std::to_string(i), "/" + std::string(4'000, 'a')});
+    c.leading().service().set_exports(rules);
+    const ApiAnswer answer = c.order({"PUT", "/exports", {{"network", "*"}, {"anyway", true}}});
+    CHECK_MESSAGE(mentions(answer.error_text(), "141 export rules exceed the limit of 512"),
+                  answer.error_text());
+}
+
 TEST_CASE("key lifetime: a restarted metad does not call a recent key unknown") {
     Locked c(1, 3);
     const size_t late = (c.leader() + 1) % 3;
