@@ -8,6 +8,7 @@ namespace {
 constexpr bool kIsPath = true;
 
 constexpr Word kWords[] = {
+    {"ADMIN_TOKEN", "Token from `token create --role admin` (- for standard input); not stored"},
     {"ARGUMENTS", "Request arguments as a JSON object"},
     {"BACKUP", "Backup file, or a backup directory to use its latest state"},
     {"CHUNK", "Chunk ID, as shown in logs"},
@@ -35,7 +36,7 @@ constexpr Word kWords[] = {
     {"MOUNTED", "Directory in a LumeoFS mount on this host"},
     {"NAME", "Server name, such as metad1 or chunkd2"},
     {"NEW_NAME", "New name"},
-    {"NETWORK", "Client address, or a network such as 10.1.0.0/16"},
+    {"NETWORK", "Client address, a network such as 10.1.0.0/16, or * for all"},
     {"NODE", "Node name (master-1, datanode-2 …), node_id or host"},
     {"OWNER", "USER, USER:GROUP or :GROUP, as names or numeric IDs"},
     {"PATH", "Route under /api/v1; /routes lists them"},
@@ -112,6 +113,7 @@ constexpr Word kWords[] = {
     {"--keep=TIME",
      "Delete backups older than this (default: 30d for a schedule, otherwise keep all)"},
     {"--keep-full=N", "Keep at least N full backups regardless of age (default: 1)"},
+    {"--keep-keys", "The host's disks are wiped or in your hands: do not rotate the cluster key"},
     {"--kind=KIND", "Only problems, commands or leaders"},
     {"--key=FILE", "Key file, or none (default: $LUMEOFS_KEY_FILE, then /etc/lumeofs/admin.key)"},
     {"--learner", "Replicate the metadata without voting"},
@@ -169,6 +171,9 @@ constexpr Word kWords[] = {
     {"--sort=BY", "Sort nodes by name, read, write, latency or used (default: name)"},
     {"--squash=WHO", "Users to map to uid 65534: none, root or all (default: root)"},
     {"--state=STATE", "Show only chunks in this state: ok, short, missing or lost"},
+    {"--stolen",
+     "The host is out of your control: invalidate its keys now, even if idle clients need new "
+     "ones"},
     {"--stop", "Cancel the operation"},
     {"--textfile=FILE", "Write the metrics to this file, for node_exporter"},
     {"--to=DIR",

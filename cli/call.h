@@ -27,6 +27,7 @@ public:
     // Before all else: the key of --key, or else of $LUMEOFS_KEY_FILE, of the local cluster, or of
     // this host. The cluster key stands for an administrator. Also reports a malformed metads file.
     Status read_key();
+    void use_key(const auth::Token& key) { key_ = key; }  // instead of read_key(); it has no file
     const std::string& key_file() const { return key_file_; }  // "": none
     const std::optional<auth::Token>& key() const { return key_; }
 

@@ -77,8 +77,12 @@ constexpr Command kCommands[] = {
     {"host", "Act on all servers, mounts and keys of a host"},
     {"host retire",
      "Drain and remove a host's servers, and end its mounts and keys; repeat to continue",
-     "HOST --revoke=LIST --plan --lost --anyway",
+     "HOST --revoke=LIST --plan --lost --keep-keys --stolen --anyway",
      retire_host},
+    {"host replace",
+     "Set this new host up like another, and retire that one; repeat to continue",
+     "HOST [ADMIN_TOKEN] --address=HOST --disks=LIST --revoke=LIST --plan --lost --stolen --anyway",
+     replace_host},
 
     {"gateway", "List the S3 gateways, or remove a retired one", "", list_gateways},
     {"gateway list", "List the S3 gateways", "", list_gateways},

@@ -76,6 +76,9 @@ constexpr std::string_view kExamples[] = {
     "token extend web --expires 90d",
     "export set 10.1.0.0/16 /home --ro",
     "host retire 10.0.0.4 --plan",
+    "host retire 10.0.0.4 --keep-keys",
+    "host replace 10.0.0.3 --plan",
+    "host replace 10.0.0.3 TOKEN --disks /disk1,/disk2 --lost",
     "api GET /nodes",
     "dev up --chunkds 4",
 };

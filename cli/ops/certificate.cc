@@ -13,6 +13,7 @@
 #include <sstream>
 
 #include "cli/host.h"
+#include "cli/ops/joining.h"
 #include "cli/ops/ops.h"
 #include "cli/process.h"
 #include "common/auth/key_file.h"
@@ -25,7 +26,7 @@ namespace lumeofs::cli {
 namespace {
 
 constexpr const char* kAuthorityFile = "/etc/lumeofs/https-ca.crt";
-constexpr uint64_t kUsualCertificateDays = 3'650, kCertificateDaysMax = 36'500;
+constexpr uint64_t kCertificateDaysMax = 36'500;
 
 Status refuse_certificate(const std::string& why) { return Status(Errc::config, why); }
 
@@ -107,7 +108,7 @@ Result<Json> install_given(Call& call) {
 
 // A renewal keeps the names and the lifetime that are not given again.
 auth::CertificateTerms default_terms(bool is_for_this_host) {
-    auth::CertificateTerms usual{{}, kUsualCertificateDays};
+    auth::CertificateTerms usual{{}, auth::kUsualCertificateDays};
     if (!is_for_this_host) return usual;
     const auto installed =
         auth::read_certificate(auth::kHostCertificateFile, auth::kHostCertificateFile);
@@ -165,6 +166,16 @@ Result<Json> issue_for_host(Call& call) {
 }
 
 }  // namespace
+
+Status fetch_certificate(Call& cluster, const std::string& address) {
+    const std::vector<Json> names = {Json(address), Json(host_name())};
+    const ApiAnswer made = cluster.ask({"POST", "/login/certificate", {{"names", names}}});
+    if (!made.is_ok())
+        return Status(Errc::unavailable, "cannot get a certificate: " + made.error_text());
+    if (!write_authority({made.json["authority"].text(), ""}))
+        return refuse_certificate(format("cannot write {}: run as root", kAuthorityFile));
+    return install_certificate(made.json["pem"].text());
+}
 
 int give_certificate(Call& call) {
     auth::forbid_cores();

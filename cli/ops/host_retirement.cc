@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// `lumeofs host retire`: drains and removes a host's servers, and ends its sessions and keys.
-// Each run plans from the cluster's present state, so repeating the command continues it.
+#include "cli/ops/host_retirement.h"
+
 #include <unistd.h>
 
 #include <algorithm>
 #include <sstream>
 
-#include "cli/ops/host_plan.h"
 #include "cli/ops/ops.h"
 #include "cli/process.h"
 #include "common/base/text.h"
@@ -23,51 +22,25 @@ Hosts addresses_of_host(const std::string& host) {
     return found ? *found : Hosts();
 }
 
+void append_lines(const char* heading, const Json& lines, std::string* text) {
+    if (!lines.items().empty()) *text += heading;
+    for (const Json& line : lines.items()) *text += format("   {}\n", printable(line.text()));
+}
+
+}  // namespace
+
 bool is_on_this_host(const std::string& address) {
     return std::ranges::any_of(addresses_of_host(host_of(address)), can_listen_on);
 }
 
-class HostRetirement {
-public:
-    explicit HostRetirement(Call& typed) : typed_(typed), host_(typed["host"].text()) {}
-
-    Status make_plan();
-    std::vector<Json> steps() const;
-    Status check_risks() const;
-    Status run();
-    Json result(const std::string& message) const;
-    std::string command() const;
-    const std::string& key_advice() const { return key_advice_; }  // "": the key is unchanged
-    ApiAnswer error_for(const Status& why) const { return failure_.value_or(api_error(why)); }
-
-private:
-    Call& call() { return reconnected_ ? *reconnected_ : typed_; }
-    Status reconnect();
-    Result<Json> ask(const std::string& route, const Json& arguments = {}, bool waits = false);
-    Status read_inventory();
-    Result<std::set<std::string>> find_names();
-    Status drain();
-    Status move_volumes(const std::string& metad);
-    Status remove_metads();
-    Status replace_cluster_key();
-    bool has_cluster_key() const {
-        return !cluster_.tokens.empty() && (!plan_.metads.empty() || plan_.held_generation != 0);
-    }
-
-    Call& typed_;
-    std::optional<Call> reconnected_;
-    std::string host_;
-    ClusterInventory cluster_;
-    bool has_volumes_ = false;
-    HostPlan plan_;
-    std::optional<ApiAnswer> failure_;
-    std::string key_advice_;
-};
-
 // Reads the key file again, and avoids the metads of the retired host.
 Status HostRetirement::reconnect() {
     const std::string file = typed_.key_file().empty() ? "none" : typed_.key_file();
-    return reconnected_.emplace(Json{{"key", file}}, plan_.remaining_metads).read_key();
+    Call& fresh = reconnected_.emplace(
+        Json{{"key", file}},
+        plan_.remaining_metads.empty() ? typed_.metads() : plan_.remaining_metads);
+    if (const auto& own = typed_.key()) fresh.use_key(*own);
+    return fresh.read_key();
 }
 
 Result<Json> HostRetirement::ask(const std::string& route, const Json& arguments, bool waits) {
@@ -89,8 +62,10 @@ Status HostRetirement::read_inventory() {
     LFS_ASSIGN(const Json volumes, ask("GET /volumes"));
     cluster_.nodes = nodes["items"].items();
     cluster_.members = group["members"].items();
-    has_volumes_ = volumes["items"].items().size() > 1;
-    for (const Json& volume : volumes["items"].items()) {
+    cluster_.volumes = volumes["items"].items();
+    LFS_ASSIGN(const Json status, ask("GET /cluster/status"));
+    cluster_.gateways = status["s3_gateways"].items();
+    for (const Json& volume : cluster_.volumes) {
         LFS_ASSIGN(const Json sessions, ask("GET /sessions", {{"volume", volume["name"]}}));
         for (Json one : sessions["items"].items())
             cluster_.sessions.push_back(one.set("volume", volume["name"]));
@@ -100,6 +75,7 @@ Status HostRetirement::read_inventory() {
     if (cluster_.tokens.empty()) return ok_status();
     LFS_ASSIGN(const Json keys, ask("GET /keys"));
     cluster_.former_metads = keys["former_metads"].items();
+    generation_ = keys["current"].number();
     return ok_status();
 }
 
@@ -132,12 +108,14 @@ Result<std::set<std::string>> HostRetirement::find_names() {
 }
 
 Status HostRetirement::make_plan() {
+    if (is_stolen() && typed_["keep_keys"].flag())
+        return Status(Errc::inval, "the keys of a stolen host cannot be kept");
     LFS_TRY(read_inventory());
     LFS_ASSIGN(const std::set<std::string> names, find_names());
     std::set<std::string> keys;
     std::istringstream list(typed_["revoke"].text());
     for (std::string key; std::getline(list, key, ',');) keys.emplace(trim(key));
-    LFS_ASSIGN(plan_, plan_host_retirement(cluster_, names, keys));
+    LFS_ASSIGN(plan_, plan_host_retirement(cluster_, names, keys, is_stolen()));
     if (!plan_.is_empty()) return ok_status();
     return Status(
         Errc::noent,
@@ -155,15 +133,58 @@ std::vector<Json> HostRetirement::steps() const {
     for (const Json& session : plan_.sessions)
         all.emplace_back(format("evict {}:{}", session["host"].text(), session["mount"].text()));
     for (const Json& node : plan_.metads) all.emplace_back("remove " + node["id"].text());
-    if (has_cluster_key())
+    if (rotates()) {
         all.emplace_back(
             "rotate the cluster key; unused second copies of other keys become invalid");
+    } else if (has_cluster_key()) {
+        all.emplace_back(
+            "keep the cluster key, of which its disks have a copy: wipe them afterwards");
+    }
     return all;
 }
 
-Status HostRetirement::check_risks() const {
+std::vector<Json> HostRetirement::outages() const {
+    std::vector<Json> all;
+    for (const Json& session : plan_.sessions) {
+        all.emplace_back(format("the client {}:{}, with its unsynced changes",
+                                session["host"].text(),
+                                session["mount"].text()));
+    }
+    for (const Json& gateway : plan_.gateways) {
+        all.emplace_back(
+            format("the S3 gateway {}{}",
+                   gateway["url"].text(),
+                   is_stolen() ? "; it had every S3 key, so revoke those and its own" : ""));
+    }
+    for (const Json& node : plan_.metads) {
+        all.emplace_back(
+            format("{} in fstab, --metads and Prometheus's list of metads; a list "
+                   "with another metad keeps working",
+                   node["address"].text()));
+    }
+    if (!plan_.metads.empty())
+        all.emplace_back("the backups on its disks, and any mirror service or keepalived there");
+    if (!rotates()) return all;
+    all.emplace_back("saved copies of cluster.key: save the new one");
+    if (!is_stolen()) return all;
+    for (const std::string& line : idle_keys()) all.emplace_back(line);
+    all.emplace_back(
+        "every other copy of a key that no running program uses, except in /etc/lumeofs of metad "
+        "hosts; `lumeofs token reissue NAME` prints a valid one");
+    all.emplace_back(
+        "trust in the HTTPS authority, whose key it has: run `lumeofs certificate` on every "
+        "server, and give Prometheus and S3 clients the new https-ca.crt");
+    return all;
+}
+
+std::vector<std::string> HostRetirement::idle_keys() const {
+    const auto& own = typed_.key();
+    return describe_idle_keys(cluster_, plan_, own ? own->id : 0);
+}
+
+Status HostRetirement::check_risks(bool awaits_replacement) const {
     // A key that this command renews must not stay on the retired host.
-    if (has_cluster_key() && is_on_this_host(host_ + ":0") &&
+    if (!awaits_replacement && rotates() && is_on_this_host(host_ + ":0") &&
         !std::ranges::all_of(plan_.remaining_metads, is_on_this_host))
         return Status(Errc::conflict, "this is the host to retire: run the command on another one");
     for (const Json& token : plan_.tokens) {
@@ -171,14 +192,14 @@ Status HostRetirement::check_risks() const {
             return Status(Errc::conflict,
                           "this command would revoke its own key: give another --key");
     }
-    if (typed_["anyway"].flag()) return ok_status();
+    if (typed_["anyway"].flag() || is_stolen()) return ok_status();
     const bool is_lost = typed_["lost"].flag();
     for (const Json& node : plan_.chunkds) {
         if (!node["running"].flag() && !is_lost)
             return Status(Errc::conflict,
                           node["id"].text() + " is offline: start it, or add --lost");
     }
-    if (plan_.loses_voter && plan_.remaining_voters < 3) {
+    if (!awaits_replacement && plan_.loses_voter && plan_.remaining_voters < 3) {
         return Status(Errc::conflict,
                       format("only {} would remain, and the cluster would tolerate no failure: add "
                              "one first, or add --anyway",
@@ -215,7 +236,8 @@ Status HostRetirement::drain() {
             fmt::print(stderr, "{}: {}\n", name, task_text(task));
             report_at = time_now() + kMinute / 2;
         }
-        LFS_TRY(ask("DELETE /nodes/" + name, {{"lost", typed_["lost"].flag()}}, true));
+        LFS_TRY(
+            ask("DELETE /nodes/" + name, {{"lost", typed_["lost"].flag() || is_stolen()}}, true));
         // At once: after an interruption, nothing would connect this key with the host.
         for (const Json& token : plan_.tokens) {
             if (token["name"].text() == name)
@@ -243,18 +265,20 @@ Status HostRetirement::move_volumes(const std::string& metad) {
 Status HostRetirement::remove_metads() {
     for (const Json& node : plan_.metads) {
         const std::string name = node["id"].text();
-        if (has_volumes_ && node["state"].text() == "online" && plan_.remaining_voters >= 3)
+        if (cluster_.volumes.size() > 1 && node["state"].text() == "online" &&
+            plan_.remaining_voters >= 3)
             LFS_TRY(move_volumes(name));
         LFS_TRY(ask("DELETE /raft/members/" + name, {}, true));
     }
     return reconnect();
 }
 
-Status HostRetirement::replace_cluster_key() {
+Status HostRetirement::rotate_cluster_key() {
+    return ask("POST /keys/rotate", {}, is_stolen()).status();
+}
+
+Status HostRetirement::retire_old_keys() {
     LFS_ASSIGN(Json keys, ask("GET /keys", {}, true));
-    if (!plan_.metads.empty() || plan_.held_generation >= keys["current"].number()) {
-        LFS_ASSIGN(keys, ask("POST /keys/rotate"));
-    }
     key_advice_ = save_key_advice(keys);
     if (const auto& own = call().key(); own && own->id != 0) {
         const ApiAnswer renewed = renew_key_file(call());
@@ -267,10 +291,11 @@ Status HostRetirement::replace_cluster_key() {
             break;
     }
     LFS_TRY(reconnect());
-    return ask("POST /keys/retire").status();
+    if (!is_stolen()) return ask("POST /keys/retire").status();
+    return ask("POST /keys/retire", {{"anyway", true}}, true).status();
 }
 
-Status HostRetirement::run() {
+Status HostRetirement::remove_host() {
     LFS_TRY(drain());
     for (const Json& token : plan_.tokens)
         LFS_TRY(ask("DELETE /tokens/" + token["id"].text(), {}, true));
@@ -281,57 +306,82 @@ Status HostRetirement::run() {
         failure_.reset();
     }
     LFS_TRY(remove_metads());
-    return has_cluster_key() ? replace_cluster_key() : ok_status();
+    if (!has_cluster_key() || rotates()) return ok_status();
+    for (const std::string& holder : plan_.key_holders)
+        LFS_TRY(ask("DELETE /keys/former-metads/" + holder, {}, true));
+    return ok_status();
 }
 
-Json HostRetirement::result(const std::string& message) const {
+Status HostRetirement::run() {
+    LFS_TRY(remove_host());
+    if (!rotates()) return ok_status();
+    LFS_ASSIGN(const Json keys, ask("GET /keys", {}, true));
+    if (!plan_.metads.empty() || plan_.held_generation >= keys["current"].number())
+        LFS_TRY(rotate_cluster_key());
+    return retire_old_keys();
+}
+
+Json HostRetirement::describe() const {
+    const auto awaited = rotates() && !is_stolen() ? idle_keys() : std::vector<std::string>();
     return {{"host", host_},
             {"steps", steps()},
+            {"stops_working", outages()},
+            {"keys_to_renew", std::vector<Json>(awaited.begin(), awaited.end())},
+            {"changes_keys", rotates()},
             {"kept_keys", std::vector<Json>(plan_.kept_keys.begin(), plan_.kept_keys.end())},
-            {"message", message}};
+            {"message", "nothing was changed"}};
 }
 
 std::string HostRetirement::command() const {
     std::string text = "lumeofs host retire " + host_;
     if (!typed_["revoke"].is_null()) text += " --revoke " + typed_["revoke"].text();
-    for (const char* flag : {"lost", "anyway"})
+    for (const char* flag : {"lost", "stolen", "anyway"})
         text += typed_[flag].flag() ? format(" --{}", flag) : "";
-    return text;
+    return text + (typed_["keep_keys"].flag() ? " --keep-keys" : "");
 }
 
-std::string retirement_plan_text(const Json& plan) {
-    std::string text = format("To retire {}:\n", printable(plan["host"].text()));
-    for (const Json& step : plan["steps"].items())
-        text += format("   {}\n", printable(step.text()));
+std::string host_plan_text(std::string_view verb, const Json& plan) {
+    std::string text = format("To {} {}:\n", verb, printable(plan["host"].text()));
+    append_lines("", plan["steps"], &text);
+    append_lines("This stops working:\n", plan["stops_working"], &text);
+    append_lines(
+        "The rotation ends only when all idle keys are renewed or revoked. If the host's disks are "
+        "wiped or in your hands, --keep-keys avoids it.\n",
+        plan["keys_to_renew"],
+        &text);
     for (const Json& key : plan["kept_keys"].items()) {
         text += format("The key {0} stays valid. If no other host needs it, add --revoke {0}\n",
                        printable(key.text()));
     }
+    if (!plan["changes_keys"].flag())
+        text += "No other host's key, S3 credential or certificate changes.\n";
     return text;
 }
 
-}  // namespace
+bool is_confirmed(const Call& call) {
+    if (isatty(STDIN_FILENO) != 1 || isatty(STDOUT_FILENO) != 1 || call.as_json()) return true;
+    fmt::print(stderr, "proceed? [y/N] ");
+    return std::tolower(std::getchar()) == 'y';
+}
 
 int retire_host(Call& call) {
     HostRetirement retirement(call);
     Status status = retirement.make_plan();
     if (!status.is_ok()) return call.complain(retirement.error_for(status));
-    const Json plan = retirement.result("nothing was changed");
+    Json plan = retirement.describe();
+    const auto text = [](const Json& shown) { return host_plan_text("retire", shown); };
     status = retirement.check_risks();
-    if (status.is_ok() && call["plan"].flag()) return call.tell({200, plan}, retirement_plan_text);
-    fmt::print(stderr, "{}", retirement_plan_text(plan));
+    if (status.is_ok() && call["plan"].flag()) return call.tell({200, plan}, text);
+    fmt::print(stderr, "{}", text(plan));
     if (!status.is_ok()) return call.complain(api_error(status));
-    if (isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1 && !call.as_json()) {
-        fmt::print(stderr, "proceed? [y/N] ");
-        if (std::tolower(std::getchar()) != 'y') return kExitTrouble;
-    }
+    if (!is_confirmed(call)) return kExitTrouble;
     status = retirement.run();
     const std::string& advice = retirement.key_advice();
     if (status.is_ok()) {
         const std::string message = plan["host"].text() +
                                     " is retired: stop and disable its services" +
                                     (advice.empty() ? "" : ". Then " + advice);
-        return call.tell({200, retirement.result(message)}, message_text);
+        return call.tell({200, plan.set("message", message)}, message_text);
     }
     const int exit_status = call.complain(retirement.error_for(status));
     if (!advice.empty()) fmt::print(stderr, "   {}\n", advice);

@@ -164,18 +164,6 @@ Result<Json> join_daemon(Call& call, const std::string& etc, const Invitation& i
                   given.node.text());
 }
 
-Result<Invitation> read_invitation(Call& call) {
-    std::string line = argument_or_input(call["token"].text());
-    if (call["token"].text() == "-") line = line.substr(0, line.find_first_of(" \t"));
-    const std::string bare = auth::without_metads(line);
-    LFS_ASSIGN(const auth::Token token, auth::parse_token(bare));
-    Invitation invitation{token, call.admin().metads(), bare != line};
-    if (invitation.names_metads && call["metads"].is_null()) {
-        LFS_ASSIGN(invitation.metads, parse_metads(line.substr(bare.size() + 1)));
-    }
-    return invitation;
-}
-
 bool replaces_key_in(const std::string& file, const Invitation& invitation) {
     const auth::Token& token = invitation.token;
     const Result<auth::Tokens> old = auth::read_key_file(file, {token.role});
@@ -189,7 +177,7 @@ bool replaces_key_in(const std::string& file, const Invitation& invitation) {
 
 Result<Json> join(Call& call) {
     auth::forbid_cores();
-    LFS_ASSIGN(const Invitation invitation, read_invitation(call));
+    LFS_ASSIGN(const Invitation invitation, read_invitation(call, call["token"].text()));
     LFS_ASSIGN(const std::string etc, etc_of(call));
     const auth::Token& token = invitation.token;
     if (token.role == Role::join) return join_daemon(call, etc, invitation);
@@ -229,6 +217,18 @@ Result<Json> ask_to_join(const Invitation& invitation, const ApiRequest& request
 
 }  // namespace
 
+Result<Invitation> read_invitation(Call& call, const std::string& typed) {
+    std::string line = argument_or_input(typed);
+    if (typed == "-") line = line.substr(0, line.find_first_of(" \t"));
+    const std::string bare = auth::without_metads(line);
+    LFS_ASSIGN(const auth::Token token, auth::parse_token(bare));
+    Invitation invitation{token, call.admin().metads(), bare != line};
+    if (invitation.names_metads && call["metads"].is_null()) {
+        LFS_ASSIGN(invitation.metads, parse_metads(line.substr(bare.size() + 1)));
+    }
+    return invitation;
+}
+
 std::vector<std::string> Enrolment::addresses() const {
     std::vector<std::string> all;
     for (const Json& metad : metads.items()) all.push_back(metad["address"].text());
@@ -237,8 +237,10 @@ std::vector<std::string> Enrolment::addresses() const {
 
 Json Enrolment::config(const std::string& address) const {
     Json fields = {{"node_id", node}, {"address", address}};
-    if (role == Role::chunkd)
-        return fields.set("master_address", format("{}", fmt::join(addresses(), ",")));
+    if (role == Role::chunkd) {
+        fields.set("master_address", format("{}", fmt::join(addresses(), ",")));
+        return shared.is_object() ? fields.merge(shared) : fields;
+    }
     if (metads.is_null()) return fields;
     std::vector<Json> peers;
     for (const Json& member : metads.items()) {
@@ -263,6 +265,7 @@ Result<Enrolment> enrol_with(const Invitation& invitation, const Json& node) {
     LFS_ASSIGN(const Json answer, ask_to_join(invitation, request));
     const Role role = answer["role"].text() == "metad" ? Role::metad : Role::chunkd;
     Enrolment given{role, {}, answer["node"], answer["metads"], answer["config"]};
+    if (role == Role::chunkd) given.shared = invitation.chunkd_settings;
     for (const Json& line : answer["keys"].items()) {
         LFS_ASSIGN(const auth::Token one, auth::parse_token(line.text()));
         given.keys.push_back(one);

@@ -14,7 +14,11 @@ struct Invitation {
     auth::Token token;
     std::vector<std::string> metads;
     bool names_metads = false;
+    Json chunkd_settings = {};  // further keys for the configuration of a chunkd
 };
+
+// `typed` is the token, or - for standard input.
+Result<Invitation> read_invitation(Call& call, const std::string& typed);
 
 // The answer to a token of the role `join`. The token has one use less then.
 struct Enrolment {
@@ -22,7 +26,7 @@ struct Enrolment {
     auth::Tokens keys;
     Json node;
     Json metads = {};  // the members, each with node_id and address
-    Json shared = {};  // of a metad: the settings that all have alike
+    Json shared = {};  // further settings; of a metad, those that all have alike
 
     std::vector<std::string> addresses() const;
     // All of a configuration but the places of files.
@@ -43,6 +47,9 @@ Status write_daemon_files(const Enrolment& daemon, const std::string& etc, Json 
 Status write_first_admin(const auth::Tokens& cluster_key, const std::string& etc);
 // `lumeofs` asks these when it is told no others.
 void note_metads(const std::string& etc, const std::vector<std::string>& metads);
+
+// certificate.cc. Installs one that the leader issues for this host's name and `address`.
+Status fetch_certificate(Call& cluster, const std::string& address);
 
 // host_setup.cc. The result has "message", and the same for programs.
 bool is_setup_unfinished();

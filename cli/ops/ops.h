@@ -18,6 +18,8 @@ Run show_status, explain, show_events, mute, list_clients, evict_client, list_lo
 Run show_config, set_config, unset_config;
 // exports.cc: which addresses may mount; host_retirement.cc: the end of a host
 Run list_exports, set_export, remove_export, reset_exports, retire_host;
+// host_replacement.cc
+Run replace_host;
 // doctor.cc: what could go wrong
 Run doctor;
 // support_bundle.cc

@@ -110,7 +110,8 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "A metadata server is stopped, has crashed or is unreachable.",
      "If a majority of the metadata servers is offline, all file operations block.",
      "Start it. If its disk is lost, start it with an empty data_dir and run `lumeofs raft "
-     "readmit NODE`. If the machine is gone, run `lumeofs raft remove NODE` and add another one."},
+     "readmit NODE`. If its host is lost, `lumeofs host replace HOST --lost --plan` shows how to "
+     "replace it."},
     {"VOLUME_SHORT",
      Severity::warning,
      Concern::service,
@@ -150,7 +151,8 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "A chunk server has crashed, is unreachable, or is still offline after its maintenance "
      "period.",
      "Its chunks have one replica fewer until it returns or they are re-replicated.",
-     "Start it. If it is permanently lost, run `lumeofs node remove NODE --lost`."},
+     "Start it. If its host is lost, `lumeofs host replace HOST --lost --plan` shows how to "
+     "replace it. To continue without it, run `lumeofs node remove NODE --lost`."},
     {"NODE_REFUSED",
      Severity::warning,
      Concern::service,
@@ -454,7 +456,8 @@ inline constexpr ProblemKind kProblemKinds[] = {
      Concern::advice,
      "A metadata server was removed or replaced, and the cluster key on its host is still valid.",
      "Root on that host, or anyone with its disk, has full control of the cluster.",
-     "Run `lumeofs host retire HOST`, or `lumeofs key rotate` and then `lumeofs key retire`."},
+     "If its disks are wiped or in your hands, run `lumeofs host retire HOST --keep-keys`. "
+     "Otherwise run `lumeofs host retire HOST --stolen`, which changes the keys."},
     {"EXPORT_SHADOWED",
      Severity::warning,
      Concern::advice,

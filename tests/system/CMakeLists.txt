@@ -28,6 +28,7 @@ lumeo_cluster_test(disks_late_mounts_no_keys 30 LONG system tests/system/disks/l
 lumeo_cluster_test(disks_released_data 20 tests/system/disks/released_data)
 lumeo_cluster_test(firsthour_long 480 LONG system tests/system/firsthour/run)
 lumeo_cluster_test(firsthour 130 tests/system/firsthour/run units timers_logs_and_manual no_secret_leaks)
+lumeo_cluster_test(hosts_long 300 LONG system tests/system/hosts/run)
 lumeo_cluster_test(http_long 65 LONG system tests/system/http/run)
 lumeo_cluster_test(http 30 tests/system/http/run --mebibytes 32 --rest 0.2)
 lumeo_cluster_test(input 10 tests/system/input/run)

@@ -70,6 +70,8 @@ void look_at_absent(const Facts& facts, const ChunkdFacts& node, Problems& found
                     name,
                     place + " does not respond",
                     {look_at_host(node.address, "chunkd"),
+                     {"if its host is lost, replace it",
+                      "lumeofs host replace " + host_of(node.address) + " --lost --plan"},
                      {"if it is permanently lost", "lumeofs node remove " + name + " --lost"}},
                     impact_of_absence(facts, node)};
     problem.age = node.silent;
@@ -273,7 +275,8 @@ Problem metad_down(const Facts& facts,
                     place + "does not respond",
                     {look_at_host(member.address, "metad"),
                      {"if it runs, its log says what it waits for", ""},
-                     {"if it is permanently lost", "lumeofs raft remove " + name}},
+                     {"if its host is lost, replace it",
+                      "lumeofs host replace " + host_of(member.address) + " --lost --plan"}},
                     impact};
     problem.age = member.silent_for;
     if (const auto why = facts.waiting_metads.find(member.node);

@@ -130,7 +130,9 @@ void diagnose_access(const Facts& facts, std::vector<Problem>& found) {
                          fmt::format("{}, which ran {}, still has a valid cluster key",
                                      former.host,
                                      metad_name(former.node)),
-                         {{"to invalidate it", "lumeofs host retire " + former.host}}});
+                         {{"if its disks are wiped or in your hands",
+                           "lumeofs host retire " + former.host + " --keep-keys"},
+                          {"otherwise", "lumeofs host retire " + former.host + " --stolen"}}});
     }
 }
 

@@ -37,5 +37,41 @@ TEST_CASE("host plan: only the keys of that host are revoked") {
     CHECK(revoked("a", {}) == "refused");
 }
 
+TEST_CASE("host plan: a stolen host loses its keys, and the idle keys of others are listed") {
+    ClusterInventory cluster;
+    cluster.members.push_back({{"id", "master-1"}, {"address", "a:1"}, {"role", "leader"}});
+    cluster.members.push_back({{"id", "master-2"}, {"address", "b:1"}, {"role", "voter"}});
+    const auto add_key = [&cluster](const char* name, const char* role, const std::string& hosts) {
+        const size_t id = cluster.tokens.size() + 1;
+        cluster.tokens.push_back({{"id", id}, {"name", name}, {"role", role}, {"state", "valid"}});
+        for (const char host : hosts) {
+            cluster.sessions.push_back({{"id", cluster.sessions.size()},
+                                        {"address", host + std::string(":7")},
+                                        {"key", name},
+                                        {"key_id", id},
+                                        {"state", "live"}});
+        }
+    };
+    add_key("own", "admin", "");
+    add_key("only-there", "client", "a");
+    add_key("shared", "client", "ac");
+    add_key("mounts-of-master-2", "client", "");
+    add_key("laptop", "client", "");
+    add_key("backup", "s3", "c");
+    add_key("prometheus", "metrics", "");
+    cluster.gateways.push_back({{"host", "n1"}, {"url", "https://a:9400"}});
+    cluster.gateways.push_back({{"host", "n2"}, {"url", "https://aa:9400"}});
+    CHECK(plan_host_retirement(cluster, {"a"}, {})->tokens.empty());
+    const HostPlan plan = *plan_host_retirement(cluster, {"a"}, {}, true);
+    REQUIRE(plan.tokens.size() == 1);
+    CHECK(plan.tokens[0]["name"].text() == "only-there");
+    CHECK(plan.kept_keys == std::set<std::string>{"shared"});
+    CHECK(plan.gateways.size() == 1);
+    CHECK(describe_idle_keys(cluster, plan, 1) ==
+          std::vector<std::string>{"S3 credentials: backup",
+                                   "client keys without a running mount: laptop",
+                                   "metrics keys: prometheus"});
+}
+
 }  // namespace
 }  // namespace lumeofs::cli
