@@ -470,7 +470,7 @@ constexpr Command kCommands[] = {
     {"key", "Show or rotate the cluster key", "", show_keys},
     {"key rotate", "Create a new cluster key; servers and mounts renew their keys", "", rotate_key},
     {"key renew", "Renew a key file that no server or mount is using", "", renew_key},
-    {"key retire", "Invalidate all older key generations", "", retire_keys},
+    {"key retire", "Invalidate all older key generations", "--anyway", retire_keys},
     {"key confirm",
      "Check that a saved copy of the cluster key is current, and record it",
      "COPY",

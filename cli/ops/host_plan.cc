@@ -87,6 +87,13 @@ std::string idle_kind(const ClusterInventory& cluster, const HostPlan& plan, con
 
 }  // namespace
 
+bool HostPlan::has_running_server() const {
+    const auto runs = [](const Json& node) {
+        return node["running"].flag() || node["state"].text() == "online";
+    };
+    return std::ranges::any_of(metads, runs) || std::ranges::any_of(chunkds, runs);
+}
+
 Result<HostPlan> plan_host_retirement(const ClusterInventory& cluster,
                                       const std::set<std::string>& names,
                                       const std::set<std::string>& named_keys,

@@ -30,6 +30,7 @@ struct HostPlan {
     size_t remaining_voters = 0;
     bool loses_voter = false;
 
+    bool has_running_server() const;
     bool is_empty() const {
         return chunkds.empty() && metads.empty() && sessions.empty() && tokens.empty() &&
                held_generation == 0;

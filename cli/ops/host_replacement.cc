@@ -2,8 +2,8 @@
 // `lumeofs host replace`: runs on a new host, gives it the servers of an old one, and retires that.
 //
 // The new servers join first, so redundancy never drops. Only if this host has taken the address of
-// the old one, which must then be lost, are the old servers removed first. The cluster key of a
-// stolen host is rotated last, because that invalidates the token of the command.
+// the old one, which must then be lost, are the old servers removed first. A stolen host is locked
+// out before all else, so that no failure of the setup leaves its keys valid.
 //
 // The cluster forgets what the old host ran, so a journal on this host records that, and each
 // finished step. Every step can be repeated. Blocking; single-thread: main.
@@ -11,6 +11,7 @@
 
 #include <algorithm>
 
+#include "cli/host.h"
 #include "cli/ops/host_retirement.h"
 #include "cli/ops/joining.h"
 #include "cli/ops/ops.h"
@@ -26,10 +27,23 @@ namespace {
 
 constexpr const char* kReplacementJournal = "/etc/lumeofs/replacing";
 constexpr const char* kTokenCommand =
-    "lumeofs token create --role admin --name replace --expires 1d --reuse";
+    "lumeofs token create --role admin --name replace --expires 1d";
 
 bool holds_key_of(Role role) { return !check_absent(auth::key_file_of(role)).is_ok(); }
 bool holds_server_key() { return holds_key_of(Role::metad) || holds_key_of(Role::chunkd); }
+
+// As for --disks; "" if they are unknown, or the default directory.
+std::string disks_of(const std::vector<Json>& chunkds) {
+    std::vector<std::string> all;
+    for (const Json& node : chunkds) {
+        for (const Json& disk : node["disks"].items()) {
+            const std::string path = disk["path"].text();
+            if (path == format("{}/chunkd", kDataDirectory)) continue;
+            all.push_back(path.ends_with("/lumeofs") ? path.substr(0, path.rfind('/')) : path);
+        }
+    }
+    return format("{}", fmt::join(all, ","));
+}
 
 bool hosts_a_volume(const ClusterInventory& cluster, const std::string& metad) {
     return std::ranges::any_of(cluster.volumes, [&metad](const Json& volume) {
@@ -63,10 +77,14 @@ private:
     Result<Json> order(const ApiRequest& request);
     Status join_as(Role role);
     Status install_certificate();
-    Status remove_old_host();
+    Status retire_old_host(Status (HostRetirement::*part)());
 
     bool noted(const char* key) const { return journal_[key].flag(); }
     bool is_stolen() const { return typed_["stolen"].flag() || noted("stolen"); }
+    std::string disks() const {
+        if (!typed_["disks"].is_null() || typed_["anyway"].flag()) return typed_["disks"].text();
+        return journal_["old_disks"].text();
+    }
     bool rotates() const { return is_stolen() && noted("metad"); }
 
     Call& typed_;
@@ -96,6 +114,8 @@ Status HostReplacement::read_token() {
         return Status(Errc::inval,
                       format("this needs a token. Run on a metad host: {}", kTokenCommand));
     }
+    if (typed_["admin_token"].text() == "-" && isatty(STDIN_FILENO) == 1)
+        fmt::print(stderr, "token: ");
     const Result<Invitation> read = read_invitation(typed_, typed_["admin_token"].text());
     if (!read) return Status(Errc::inval, read.status().text());
     if (read->token.role != Role::admin)
@@ -131,7 +151,9 @@ Status HostReplacement::begin_journal() {
     if (plan.metads.empty() && plan.chunkds.empty())
         return Status(Errc::noent, host + " runs no server: use `lumeofs host retire`");
     if (old_host_->inventory().tokens.empty())
-        return Status(Errc::conflict, "hosts can join only a cluster with authentication");
+        return Status(Errc::conflict,
+                      "without authentication, set the new servers up by hand, then use `lumeofs "
+                      "host retire`");
     if (!plan.metads.empty() && plan.remaining_voters + (plan.loses_voter ? 1 : 0) < 3) {
         return Status(Errc::conflict,
                       "the cluster has fewer than 3 voting metadata servers: add hosts with "
@@ -151,6 +173,7 @@ Status HostReplacement::begin_journal() {
                 {"hosts_volumes",
                  is_learner && hosts_a_volume(old_host_->inventory(), plan.metads[0]["id"].text())},
                 {"chunkd", !plan.chunkds.empty()},
+                {"old_disks", disks_of(plan.chunkds)},
                 {"zone", plan.chunkds.empty() ? Json() : plan.chunkds[0]["zone"]},
                 {"https", std::ranges::any_of(metads, serves_https)},
                 {"same_address", !holds_server_key() && is_on_this_host(host + ":0")}};
@@ -163,8 +186,9 @@ std::vector<Json> HostReplacement::setup_steps() const {
         all.emplace_back("give the new host an HTTPS certificate of the cluster's authority");
     if (noted("chunkd") && !noted("chunkd_joined")) {
         const std::string zone = journal_["zone"].text();
-        all.emplace_back("start a chunk server on the new host" +
-                         (zone.empty() ? "" : ", in the zone " + zone));
+        all.emplace_back(format("start a chunk server on the new host{}, with its data in {}",
+                                zone.empty() ? "" : " in the zone " + zone,
+                                disks().empty() ? std::string(kDataDirectory) : disks()));
     }
     if (noted("metad") && !noted("metad_joined")) {
         all.emplace_back(format("start a {} metadata server on the new host",
@@ -182,21 +206,31 @@ Result<Json> HostReplacement::make_plan() {
         if (!continues_ || planned.code() != Errc::noent) LFS_TRY(planned);
     }
     if (!continues_) LFS_TRY(begin_journal());
+    if (is_stolen() && noted("removed") && !noted("locked_out")) {
+        return Status(Errc::conflict,
+                      "the old host is removed already: finish without --stolen, then run `lumeofs "
+                      "key rotate` and `lumeofs key retire --anyway`");
+    }
     Json plan = old_host_->describe();
     std::vector<Json> steps = plan["steps"].items(), stops = plan["stops_working"].items();
-    if (rotates() && !plan["changes_keys"].flag()) steps.emplace_back("rotate the cluster key");
     const std::vector<Json> setup = setup_steps();
-    const auto place = noted("same_address") ? steps.end() - (rotates() ? 1 : 0) : steps.begin();
+    const auto place = noted("same_address") || is_stolen() ? steps.end() : steps.begin();
     steps.insert(place, setup.begin(), setup.end());
     if (noted("same_address")) {
         const std::string address = journal_["host"].text() + ":";
         std::erase_if(stops, [&](const Json& line) { return line.text().starts_with(address); });
     }
-    if (noted("https") && !rotates() && old_host_->key_generation() > 1) {
+    if (noted("https") && !rotates()) {
         stops.emplace_back(
-            "HTTPS to the new host, for clients whose https-ca.crt predates the last key "
-            "rotation: append that of the new host");
+            format("HTTPS to the new host, only for clients that trust your own authority{}: see "
+                   "`lumeofs certificate`",
+                   old_host_->key_generation() > 1 ? " or one from before a key rotation" : ""));
     }
+    for (const Json& key : old_host_->inventory().tokens) {
+        if (token_ && key["id"].number() == token_->token.id && key["name"].text() == "replace")
+            journal_.set("token", key["id"]);
+    }
+    if (!journal_["token"].is_null()) steps.emplace_back("revoke the key replace");
     return plan.merge({{"steps", steps}, {"stops_working", stops}, {"changes_keys", rotates()}});
 }
 
@@ -206,12 +240,7 @@ Status HostReplacement::check_risks() const {
                       "this host has joined already: run the command on a new host. To remove the "
                       "old one without a replacement, use `lumeofs host retire`");
     }
-    const HostPlan& plan = old_host_->plan();
-    const auto runs = [](const Json& node) {
-        return node["running"].flag() || node["state"].text() == "online";
-    };
-    if (noted("same_address") &&
-        (std::ranges::any_of(plan.metads, runs) || std::ranges::any_of(plan.chunkds, runs))) {
+    if (noted("same_address") && old_host_->plan().has_running_server()) {
         return Status(Errc::conflict,
                       "a server still responds at the address of this host: switch the old host "
                       "off, and wait until `lumeofs nodes` shows that");
@@ -241,7 +270,9 @@ Result<Json> HostReplacement::order(const ApiRequest& request) {
 Status HostReplacement::join_as(Role role) {
     if (holds_key_of(role) && !is_setup_unfinished()) return ok_status();
     Json options = {{"address", typed_["address"]}, {"anyway", typed_["anyway"]}};
-    if (role == Role::chunkd) options.set("disks", typed_["disks"]);
+    if (role == Role::chunkd)
+        options.set("disks",
+                    typed_["disks"].is_null() ? Json::unless_empty(disks()) : typed_["disks"]);
     if (role == Role::metad) options.set(noted("learner") ? "learner" : "metad", true);
     Call joining(options, cluster_->metads());
     LFS_ASSIGN(const Json made,
@@ -262,23 +293,26 @@ Status HostReplacement::install_certificate() {
 }
 
 // By a new plan, whose checks confirm that the new metad votes.
-Status HostReplacement::remove_old_host() {
+Status HostReplacement::retire_old_host(Status (HostRetirement::*part)()) {
     LFS_TRY(connect());
     const Status planned = old_host_->make_plan();
-    if (planned.code() == Errc::noent && old_host_->plan().remaining_voters != 0)
-        return ok_status();
+    if (planned.code() == Errc::noent) return ok_status();
     LFS_TRY(planned);
     LFS_TRY(old_host_->check_risks(noted("same_address")));
-    return old_host_->remove_host();
+    LFS_TRY(std::invoke(part, *old_host_));
+    if (const auto& key = old_host_->key(); token_ && key && key->id == token_->token.id)
+        token_->token = *key;
+    return connect();
 }
 
 Status HostReplacement::run() {
     journal_.set("stolen", is_stolen());
     LFS_TRY(save_journal());
-    const auto certify = [this] { return install_certificate(); };
-    const auto remove = [this] { return remove_old_host(); };
+    const auto lock_out = [this] { return retire_old_host(&HostRetirement::lock_out); };
+    const auto remove = [this] { return retire_old_host(&HostRetirement::run); };
+    if (is_stolen()) LFS_TRY(once("locked_out", lock_out));
     if (noted("same_address")) LFS_TRY(once("removed", remove));
-    if (!rotates()) LFS_TRY(once("certificate_installed", certify));
+    LFS_TRY(once("certificate_installed", [this] { return install_certificate(); }));
     if (noted("chunkd")) LFS_TRY(once("chunkd_joined", [this] { return join_as(Role::chunkd); }));
     if (noted("metad")) LFS_TRY(once("metad_joined", [this] { return join_as(Role::metad); }));
     if (noted("hosts_volumes")) {
@@ -290,19 +324,14 @@ Status HostReplacement::run() {
         }
     }
     LFS_TRY(once("removed", remove));
-    if (rotates()) {
-        LFS_TRY(connect());
-        LFS_TRY(once("rotated", [this] { return old_host_->rotate_cluster_key(); }));
-        LFS_TRY(old_host_->retire_old_keys());
-        LFS_TRY(connect());
-        LFS_TRY(once("certificate_installed", certify));
-    }
+    if (!journal_["token"].is_null())
+        LFS_TRY(order({"DELETE", "/tokens/" + journal_["token"].text()}).status());
     if (unlink(kReplacementJournal) == 0) return ok_status();
     return Status(Errc::io, format("cannot delete {}", kReplacementJournal));
 }
 
 std::string HostReplacement::command() const {
-    std::string text = "lumeofs host replace " + shell_word(journal_["host"].text()) + " TOKEN";
+    std::string text = "lumeofs host replace " + shell_word(journal_["host"].text()) + " -";
     for (const char* option : {"address", "disks", "revoke"}) {
         if (!typed_[option].is_null())
             text += format(" --{} {}", option, shell_word(typed_[option].text()));
@@ -316,7 +345,9 @@ std::string HostReplacement::outcome() const {
     const std::string done = "this host has replaced " + journal_["host"].text();
     if (rotates()) return done + ". Reissue the keys listed above, and save cluster.key again";
     if (is_stolen()) return done;
-    return done + ". When `lumeofs status` reports a healthy cluster, wipe the old disks" +
+    return done +
+           ". Switch that off. When `lumeofs status` reports a healthy cluster, wipe the old "
+           "disks" +
            (noted("metad") ? ": they hold the cluster key" : "");
 }
 
@@ -333,7 +364,7 @@ int replace_host(Call& call) {
             return host_plan_text("replace", shown) +
                    format(
                        "If the old host is out of your control, use --stolen.\n"
-                       "On a metad host: {}\nOn the new host: {}\n",
+                       "On a metad host: {}\nOn the new host, with that token as its input: {}\n",
                        kTokenCommand,
                        replacement.command());
         });
@@ -349,7 +380,10 @@ int replace_host(Call& call) {
     const size_t end = why.find('\n');
     call.complain(replacement.error_for(Status(status.code(), why.substr(0, end))));
     if (end != why.npos) fmt::print(stderr, "{}\n", why.substr(end + 1));
-    fmt::print(stderr, "   to continue afterwards: {}\n", replacement.command());
+    fmt::print(stderr,
+               "   to continue afterwards: {}\n   `lumeofs token reissue NAME` prints a valid "
+               "token again\n",
+               replacement.command());
     return kExitTrouble;
 }
 

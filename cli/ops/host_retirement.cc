@@ -36,10 +36,11 @@ bool is_on_this_host(const std::string& address) {
 // Reads the key file again, and avoids the metads of the retired host.
 Status HostRetirement::reconnect() {
     const std::string file = typed_.key_file().empty() ? "none" : typed_.key_file();
+    const std::optional<auth::Token> own = call().key();
     Call& fresh = reconnected_.emplace(
         Json{{"key", file}},
         plan_.remaining_metads.empty() ? typed_.metads() : plan_.remaining_metads);
-    if (const auto& own = typed_.key()) fresh.use_key(*own);
+    if (own) fresh.use_key(*own);
     return fresh.read_key();
 }
 
@@ -107,27 +108,43 @@ Result<std::set<std::string>> HostRetirement::find_names() {
     return names;
 }
 
+// An older leader would refuse only the last step.
+Status HostRetirement::check_leader_release() {
+    if (cluster_.tokens.empty() || (!is_stolen() && !typed_["keep_keys"].flag()))
+        return ok_status();
+    LFS_ASSIGN(const Json routes, ask("GET /routes"));
+    const auto forgets = [](const Json& route) {
+        return route.text().starts_with("DELETE /keys/former-metads/");
+    };
+    if (std::ranges::any_of(routes["items"].items(), forgets)) return ok_status();
+    return Status(Errc::conflict, "the leader runs an older release: upgrade the metads first");
+}
+
 Status HostRetirement::make_plan() {
     if (is_stolen() && typed_["keep_keys"].flag())
         return Status(Errc::inval, "the keys of a stolen host cannot be kept");
     LFS_TRY(read_inventory());
+    LFS_TRY(check_leader_release());
     LFS_ASSIGN(const std::set<std::string> names, find_names());
     std::set<std::string> keys;
     std::istringstream list(typed_["revoke"].text());
     for (std::string key; std::getline(list, key, ',');) keys.emplace(trim(key));
     LFS_ASSIGN(plan_, plan_host_retirement(cluster_, names, keys, is_stolen()));
     if (!plan_.is_empty()) return ok_status();
-    return Status(
-        Errc::noent,
-        format("the cluster has no server, mount or valid cluster key on '{}': see `lumeofs nodes`",
-               excerpt(host_)));
+    return Status(Errc::noent,
+                  format("the cluster has no server, mount or former metad on '{}': {}",
+                         excerpt(host_),
+                         is_stolen() ? "if it had the cluster key, run `lumeofs key rotate`, then "
+                                       "`lumeofs key retire --anyway`"
+                                     : "see `lumeofs nodes`"));
 }
 
 std::vector<Json> HostRetirement::steps() const {
     std::vector<Json> all;
     for (const Json& node : plan_.chunkds)
-        all.emplace_back((node["running"].flag() ? "drain and remove " : "remove ") +
-                         node["id"].text());
+        all.emplace_back(
+            (node["running"].flag() && !is_stolen() ? "drain and remove " : "remove ") +
+            node["id"].text());
     for (const Json& token : plan_.tokens)
         all.emplace_back("revoke the key " + token["name"].text());
     for (const Json& session : plan_.sessions)
@@ -192,7 +209,13 @@ Status HostRetirement::check_risks(bool awaits_replacement) const {
             return Status(Errc::conflict,
                           "this command would revoke its own key: give another --key");
     }
-    if (typed_["anyway"].flag() || is_stolen()) return ok_status();
+    if (typed_["anyway"].flag()) return ok_status();
+    if (is_stolen()) {
+        if (!plan_.has_running_server()) return ok_status();
+        return Status(Errc::conflict,
+                      "a server responds at " + host_ +
+                          ": check the address, and cut that host off, or add --anyway");
+    }
     const bool is_lost = typed_["lost"].flag();
     for (const Json& node : plan_.chunkds) {
         if (!node["running"].flag() && !is_lost)
@@ -223,8 +246,9 @@ Status HostRetirement::drain() {
             LFS_TRY(ask("POST /nodes/" + node["id"].text() + "/decommission", {}, true));
     }
     for (const Json& node : plan_.chunkds) {
+        if (!node["running"].flag()) continue;
         const std::string name = node["id"].text();
-        for (Nanos report_at = 0; node["running"].flag(); look_again_later(kSecond / 2)) {
+        for (Nanos report_at = 0;; look_again_later(kSecond / 2)) {
             LFS_ASSIGN(const Json task,
                        ask("GET /nodes/" + name + "/decommission-status", {}, true));
             const std::string state = task["state"].text();
@@ -236,13 +260,33 @@ Status HostRetirement::drain() {
             fmt::print(stderr, "{}: {}\n", name, task_text(task));
             report_at = time_now() + kMinute / 2;
         }
-        LFS_TRY(
-            ask("DELETE /nodes/" + name, {{"lost", typed_["lost"].flag() || is_stolen()}}, true));
-        // At once: after an interruption, nothing would connect this key with the host.
-        for (const Json& token : plan_.tokens) {
-            if (token["name"].text() == name)
-                LFS_TRY(ask("DELETE /tokens/" + token["id"].text(), {}, true));
+        LFS_TRY(remove_chunkd(name));
+    }
+    return ok_status();
+}
+
+Status HostRetirement::remove_chunkd(const std::string& name) {
+    LFS_TRY(ask("DELETE /nodes/" + name, {{"lost", typed_["lost"].flag() || is_stolen()}}, true));
+    // At once: after an interruption, nothing would connect this key with the host.
+    for (const Json& token : plan_.tokens) {
+        if (token["name"].text() == name)
+            LFS_TRY(ask("DELETE /tokens/" + token["id"].text(), {}, true));
+    }
+    return ok_status();
+}
+
+Status HostRetirement::remove_lost_chunkds() {
+    for (const Json& node : plan_.chunkds) {
+        if (node["running"].flag() && !is_stolen()) continue;
+        const std::string name = node["id"].text();
+        // A stolen one stops serving, since its key is revoked.
+        for (const Nanos end = time_now() + kRetirePatience;
+             node["running"].flag() && time_now() < end;
+             look_again_later(kSecond / 2)) {
+            LFS_ASSIGN(const Json now, ask("GET /nodes/" + name, {}, true));
+            if (!now["running"].flag()) break;
         }
+        LFS_TRY(remove_chunkd(name));
     }
     return ok_status();
 }
@@ -265,7 +309,7 @@ Status HostRetirement::move_volumes(const std::string& metad) {
 Status HostRetirement::remove_metads() {
     for (const Json& node : plan_.metads) {
         const std::string name = node["id"].text();
-        if (cluster_.volumes.size() > 1 && node["state"].text() == "online" &&
+        if (cluster_.volumes.size() > 1 && node["state"].text() == "online" && !is_stolen() &&
             plan_.remaining_voters >= 3)
             LFS_TRY(move_volumes(name));
         LFS_TRY(ask("DELETE /raft/members/" + name, {}, true));
@@ -273,17 +317,25 @@ Status HostRetirement::remove_metads() {
     return reconnect();
 }
 
-Status HostRetirement::rotate_cluster_key() {
-    return ask("POST /keys/rotate", {}, is_stolen()).status();
+Status HostRetirement::renew_own_key() {
+    if (const auto& own = call().key(); !own || own->id == 0) return ok_status();
+    if (!call().key_file().empty()) {
+        const ApiAnswer renewed = renew_key_file(call());
+        return renewed.is_ok() ? ok_status() : Status(Errc::io, renewed.error_text());
+    }
+    LFS_ASSIGN(const Json answer, ask("POST /login/renew", {}, true));
+    LFS_ASSIGN(const auth::Token renewed, auth::parse_token(answer["key"].text()));
+    call().use_key(renewed);
+    return ok_status();
 }
 
-Status HostRetirement::retire_old_keys() {
+Status HostRetirement::replace_cluster_key() {
     LFS_ASSIGN(Json keys, ask("GET /keys", {}, true));
-    key_advice_ = save_key_advice(keys);
-    if (const auto& own = call().key(); own && own->id != 0) {
-        const ApiAnswer renewed = renew_key_file(call());
-        if (!renewed.is_ok()) return Status(Errc::io, renewed.error_text());
+    if (!plan_.metads.empty() || plan_.held_generation >= keys["current"].number()) {
+        LFS_ASSIGN(keys, ask("POST /keys/rotate", {}, is_stolen()));
     }
+    key_advice_ = save_key_advice(keys);
+    LFS_TRY(renew_own_key());
     for (const Nanos end = time_now() + kRenewPatience;; look_again_later(kSecond / 2)) {
         LFS_ASSIGN(keys, ask("GET /keys", {}, true));
         if (keys["retire_after_ms"].number() == 0 &&
@@ -295,30 +347,42 @@ Status HostRetirement::retire_old_keys() {
     return ask("POST /keys/retire", {{"anyway", true}}, true).status();
 }
 
-Status HostRetirement::remove_host() {
-    LFS_TRY(drain());
-    for (const Json& token : plan_.tokens)
-        LFS_TRY(ask("DELETE /tokens/" + token["id"].text(), {}, true));
+// A lost chunkd keeps its key until it is removed: it may be needed for a last replica.
+Status HostRetirement::end_access() {
+    for (const Json& token : plan_.tokens) {
+        const auto is_its = [&token](const Json& node) {
+            return node["id"].text() == token["name"].text();
+        };
+        if (is_stolen() || std::ranges::none_of(plan_.chunkds, is_its))
+            LFS_TRY(ask("DELETE /tokens/" + token["id"].text(), {}, true));
+    }
     for (const Json& session : plan_.sessions) {
         const auto evicted =
             ask("DELETE /sessions/" + session["id"].text(), {{"volume", session["volume"]}}, true);
         if (!evicted && error_for(evicted.status()).status != 404) return evicted.status();
         failure_.reset();
     }
-    LFS_TRY(remove_metads());
-    if (!has_cluster_key() || rotates()) return ok_status();
-    for (const std::string& holder : plan_.key_holders)
-        LFS_TRY(ask("DELETE /keys/former-metads/" + holder, {}, true));
-    return ok_status();
+    return remove_metads();
+}
+
+Status HostRetirement::lock_out() {
+    LFS_TRY(end_access());
+    return rotates() ? replace_cluster_key() : ok_status();
 }
 
 Status HostRetirement::run() {
-    LFS_TRY(remove_host());
-    if (!rotates()) return ok_status();
-    LFS_ASSIGN(const Json keys, ask("GET /keys", {}, true));
-    if (!plan_.metads.empty() || plan_.held_generation >= keys["current"].number())
-        LFS_TRY(rotate_cluster_key());
-    return retire_old_keys();
+    if (is_stolen()) {
+        LFS_TRY(lock_out());
+        return remove_lost_chunkds();
+    }
+    LFS_TRY(drain());
+    LFS_TRY(end_access());
+    LFS_TRY(remove_lost_chunkds());
+    if (rotates()) return replace_cluster_key();
+    if (!has_cluster_key()) return ok_status();
+    for (const std::string& holder : plan_.key_holders)
+        LFS_TRY(ask("DELETE /keys/former-metads/" + holder, {}, true));
+    return ok_status();
 }
 
 Json HostRetirement::describe() const {

@@ -4,6 +4,7 @@
 //
 // The cluster key of a metad host is rotated unless the options have `keep_keys`. The old one is
 // retired when all other keys are renewed or, with `stolen`, those of all running programs.
+// The removal of a lost chunkd can be refused, so the steps that protect the cluster precede it.
 // Blocking; single-thread: main.
 #pragma once
 
@@ -26,10 +27,9 @@ public:
     Status check_risks(bool awaits_replacement = false) const;
 
     Status run();
-    // The parts of run(). The last two need no plan.
-    Status remove_host();
-    Status rotate_cluster_key();
-    Status retire_old_keys();
+    // The first part of run() for a stolen host: it needs none of its chunk servers to be removed.
+    Status lock_out();
+    const std::optional<auth::Token>& key() { return call().key(); }  // a rotation renews it
 
     std::string command() const;
     const std::string& key_advice() const { return key_advice_; }  // "": the key is unchanged
@@ -44,7 +44,13 @@ private:
     std::vector<Json> steps() const;
     std::vector<Json> outages() const;
     std::vector<std::string> idle_keys() const;
+    Status check_leader_release();
     Status drain();
+    Status remove_chunkd(const std::string& name);
+    Status remove_lost_chunkds();
+    Status end_access();
+    Status replace_cluster_key();
+    Status renew_own_key();
     Status move_volumes(const std::string& metad);
     Status remove_metads();
     bool is_stolen() const { return typed_["stolen"].flag(); }

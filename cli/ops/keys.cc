@@ -213,7 +213,7 @@ int retire_keys(Call& call) {
             look_again_later(wait);
         }
     }
-    return call.tell("POST /keys/retire", [](const Json& keys) {
+    return call.tell("POST /keys/retire anyway", [](const Json& keys) {
         return generations_text(keys) +
                copies_text(keys, "Any other copy is now invalid: replace it with the renewed one") +
                "save a metad's cluster.key again: an earlier copy contains the retired "

@@ -111,7 +111,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "If a majority of the metadata servers is offline, all file operations block.",
      "Start it. If its disk is lost, start it with an empty data_dir and run `lumeofs raft "
      "readmit NODE`. If its host is lost, `lumeofs host replace HOST --lost --plan` shows how to "
-     "replace it."},
+     "replace it. To continue without it, run `lumeofs raft remove NODE`."},
     {"VOLUME_SHORT",
      Severity::warning,
      Concern::service,

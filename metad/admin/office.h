@@ -19,6 +19,8 @@ struct Office {
 
     // The state that requests of one route share.
     Progress optimizing{"optimize"};
+    // When a gateway last asked for a newer key, by its key's ID and generation.
+    std::map<std::pair<uint64_t, uint16_t>, Nanos> gateway_logins = {};
     bool is_rotating = false;   // the cluster key
     bool is_enrolling = false;  // one daemon at a time, so that each gets a number of its own
     bool is_creating_key = false;

@@ -276,7 +276,8 @@ Problem metad_down(const Facts& facts,
                     {look_at_host(member.address, "metad"),
                      {"if it runs, its log says what it waits for", ""},
                      {"if its host is lost, replace it",
-                      "lumeofs host replace " + host_of(member.address) + " --lost --plan"}},
+                      "lumeofs host replace " + host_of(member.address) + " --lost --plan"},
+                     {"or continue without it", "lumeofs raft remove " + name}},
                     impact};
     problem.age = member.silent_for;
     if (const auto why = facts.waiting_metads.find(member.node);

@@ -16,7 +16,8 @@ namespace lumeofs::metad {
 namespace {
 
 constexpr size_t kHoldersNamed = 20;
-constexpr size_t kReconnectsAtOnce = 100;  // that a metad takes without a noticeable pause
+constexpr Nanos kGatewayAsksWithin = 20 * kSecond;  // for a newer key; otherwise it is offline
+constexpr size_t kReconnectsAtOnce = 100;           // that a metad takes without a noticeable pause
 
 // `then` gets a sentence for each of the other metads whose answer is not good.
 void ask_other_metads(Office& at,
@@ -81,22 +82,22 @@ void add_mounts_behind(Office& at, uint16_t current, std::vector<std::string>& b
 // The holders that are running, and so renew their keys by themselves.
 void add_running_behind(Office& at, uint16_t current, std::vector<std::string>& behind) {
     Leader& leader = at.leader;
-    const auto is_online = [](const Json& gateway) { return gateway["online"].flag(); };
-    // A gateway's report does not name its key, so they are counted.
-    auto gateways = std::ranges::count_if(at.gateways.list(leader.loop.now()).items(), is_online);
-    std::vector<std::string> gateway_keys;
+    const Nanos lately = leader.loop.now() - kGatewayAsksWithin;
     for (const auto& [id, key] : leader.state.credentials()) {
         if (leader.passes.has_ended(id)) continue;
+        const auto asks_with_old_key = [=, own = id](const auto& login) {
+            return login.first.first == own && login.first.second < current &&
+                   login.second > lately;
+        };
         const NodeId chunkd{key.node};
-        if (key.generation >= current) {
-            gateways -= key.gateway ? 1 : 0;
-        } else if (key.gateway) {
-            gateway_keys.push_back(name_of(key));
-        } else if (chunkd && !leader.is_removed(chunkd) && leader.nodes.may_serve(chunkd)) {
+        const bool lags = key.generation < current;
+        // A new leader may not have heard the gateway yet.
+        if (key.gateway
+                ? (lags && leader.since > lately) ||
+                      std::ranges::any_of(at.gateway_logins, asks_with_old_key)
+                : lags && chunkd && !leader.is_removed(chunkd) && leader.nodes.may_serve(chunkd))
             behind.push_back(name_of(key));
-        }
     }
-    if (gateways > 0) behind.insert(behind.end(), gateway_keys.begin(), gateway_keys.end());
     for (const auto& [id, live] : leader.sessions) {
         if (live.credential != 0 && live.key_generation < current &&
             !leader.leases.is_dormant(id) && !leader.passes.has_ended(live.credential))
@@ -329,6 +330,8 @@ void renew_key(Office& at, const ApiRequest& request, const ApiDone& done) {
                            {{"key", auth::token_line(token)},
                             {"replaces", std::vector<Json>(replaced.begin(), replaced.end())}}};
     const wire::CredentialT* found = at.leader.state.credential(token.id);
+    if (found && found->gateway)
+        at.gateway_logins[{token.id, from.login.generation}] = at.leader.loop.now();
     if (!found || !found->manages) {
         return at.leader.passes.note_generation(
             token.id, from.login.generation, [done, answer] { done(answer); });
