@@ -37,7 +37,8 @@ std::string disks_of(const std::vector<Json>& chunkds) {
     std::vector<std::string> all;
     for (const Json& node : chunkds) {
         for (const Json& disk : node["disks"].items()) {
-            const std::string path = disk["path"].text();
+            std::string path = disk["path"].text();
+            if (path.ends_with("/store")) path.resize(path.rfind('/'));  // below the data directory
             if (path == format("{}/chunkd", kDataDirectory)) continue;
             all.push_back(path.ends_with("/lumeofs") ? path.substr(0, path.rfind('/')) : path);
         }
