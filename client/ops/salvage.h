@@ -25,13 +25,15 @@ public:
             Inodes& inodes,
             Changes& changes,
             OpenFiles& files,
-            Writer& writer)
+            Writer& writer,
+            const ClientOptions& options)
         : loop_(loop),
           paths_(paths),
           inodes_(inodes),
           changes_(changes),
           files_(files),
-          writer_(writer) {}
+          writer_(writer),
+          options_(options) {}
 
     void add(const Inode& inode);
     // Reports a dropped log, saves what it created without data, and notes the other paths.
@@ -80,6 +82,7 @@ private:
     Changes& changes_;
     OpenFiles& files_;
     Writer& writer_;
+    const ClientOptions& options_;
     std::deque<File> queue_;
     HandlePtr handle_;  // of the copy
     Status refusal_;    // of the last attempt

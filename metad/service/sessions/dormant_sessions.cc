@@ -6,6 +6,7 @@
 
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "common/wire/gateway_session.h"
 #include "metad/namespace/records/write_fence.h"
 #include "metad/service/sessions/conflicts.h"
 
@@ -66,11 +67,12 @@ void DormantSessions::on_silent(SessionId id) {
             park(id);
         return;
     }
+    const auto row = leader_.state.session(id);
     if (!leader_.format().has(Feature::dormant_sessions) || session->evicted ||
+        (row && row->mount == wire::kGatewayClient) ||
         (session->known && !session->outage.resumes) || planted_bug("metad.silent_is_ended"))
         return fencing_.end(id, "it has been silent for too long");
     if (session->lapse != Lapse::committed) return fencing_.lapse(id);
-    const auto row = leader_.state.session(id);
     if (!row || fencing_.is_proposing(id) || !fence_in_force(leader_, row->fence_number)) return;
     const bool is_unknown = !session->known || session->outage.locks_unknown;
     if (!is_asleep(id)) {

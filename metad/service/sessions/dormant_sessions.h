@@ -6,7 +6,7 @@
 // After kSessionTimeout the session lapses. Once that fence is in force, a record marks it as
 // asleep. It keeps its opens, leases and locks, and loses those of each file that another session
 // requests. If its connection has closed, a request for one of its locks makes it dormant as soon
-// as its lease time is over.
+// as its lease time is over. The session of an S3 gateway ends instead.
 //
 // It is *parked* if it forfeits its open files (orphan_keeper.h), or the leader changes. It then
 // leaves the registry and keeps only its slots and inode numbers. On its return the client reclaims
