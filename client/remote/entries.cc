@@ -39,9 +39,17 @@ Result<SortedPage> found_entries(const MetaAnswer& answer) {
     LFS_TRY(answer.status);
     SortedPage page;
     page.entries.reserve(answer.reply.entries.size());
+    std::vector<SortedPage*> open{&page};  // by depth
     for (const auto& sent : answer.reply.entries) {
         if (!sent->details) return Status(Errc::protocol, "an entry lacks its details");
-        FoundEntry& entry = page.entries.emplace_back();
+        if (sent->details->depth >= open.size())
+            return Status(Errc::protocol, "an entry lacks its directory");
+        open.resize(sent->details->depth + size_t{1});
+        FoundEntry& entry = open.back()->entries.emplace_back();
+        if (sent->details->is_expanded) {
+            entry.first_page = std::make_shared<SortedPage>();
+            open.push_back(entry.first_page.get());
+        }
         entry.name = sent->name;
         entry.attr.mode = uint32_t{sent->type} << 12;
         if (sent->attr) entry.attr = to_attr(*sent->attr);
@@ -52,8 +60,9 @@ Result<SortedPage> found_entries(const MetaAnswer& answer) {
         entry.has_labelled_mtime = sent->details->has_labelled_mtime;
         if (sent->details->has_data) entry.data = sent->details->data;
     }
-    if (!answer.reply.at_end && !page.entries.empty())
-        page.next = page.entries.back().sort_key() + '\0';
+    if (answer.reply.at_end || page.entries.empty()) return page;
+    for (SortedPage* cut : open)
+        cut->next = cut->entries.empty() ? "" : cut->entries.back().sort_key() + '\0';
     return page;
 }
 
@@ -79,11 +88,13 @@ Result<SortedPage> RemoteEntries::ask(const char* name, const Query& query) cons
 
 Result<std::vector<FoundEntry>> RemoteEntries::find(InodeId directory,
                                                     const std::string& path,
-                                                    bool wants_data) const {
+                                                    bool wants_data,
+                                                    bool with_directory) const {
     wire::FindPathT op;
     op.dir = directory.value;
     op.path = path;
     op.wants_data = wants_data;
+    op.with_dir = with_directory;
     LFS_ASSIGN(SortedPage page, ask("find_path", op));
     return std::move(page.entries);
 }
@@ -95,16 +106,28 @@ Result<SortedPage> RemoteEntries::read_sorted(const SortedRange& range) const {
     op.from = range.from;
     op.limit = range.limit;
     op.label_bytes = range.label_bytes;
+    op.descends = range.descends;
     LFS_ASSIGN(SortedPage page, ask("read_sorted", op));
-    for (FoundEntry& entry : page.entries) {
-        if (entry.attr.ino) continue;
-        // Another client is writing it, and this request makes that client commit.
-        LFS_ASSIGN(std::vector<FoundEntry> now, find(range.directory, entry.name));
-        if (!now.empty() && now.front().sort_key() == entry.sort_key())
-            entry = std::move(now.front());
-    }
-    std::erase_if(page.entries, [](const FoundEntry& entry) { return !entry.attr.ino; });
+    LFS_TRY(add_missing_attributes(range.directory, &page));
     return page;
+}
+
+Status RemoteEntries::add_missing_attributes(InodeId directory, SortedPage* page) const {
+    for (FoundEntry& entry : page->entries) {
+        if (entry.attr.ino) {
+            if (entry.first_page)
+                LFS_TRY(add_missing_attributes(entry.attr.ino, entry.first_page.get()));
+            continue;
+        }
+        // Another client is writing it, and this request makes that client commit.
+        Result<std::vector<FoundEntry>> now = find(directory, entry.name);
+        if (now.code() == Errc::noent || now.code() == Errc::stale) continue;  // its directory went
+        LFS_TRY(now);
+        if (!now->empty() && now->front().sort_key() == entry.sort_key())
+            entry = std::move(now->front());
+    }
+    std::erase_if(page->entries, [](const FoundEntry& entry) { return !entry.attr.ino; });
+    return {};
 }
 
 Result<Attr> RemoteEntries::change(const EntryChange& change) const {

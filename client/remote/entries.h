@@ -5,6 +5,7 @@
 // Blocking; thread-safe. The RemoteFs must outlive it, and must not defer changes.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -13,6 +14,8 @@
 
 namespace lumeofs::client {
 
+struct SortedPage;
+
 struct FoundEntry {
     std::string name;
     Attr attr;
@@ -20,8 +23,9 @@ struct FoundEntry {
     bool is_readable = false;  // by the caller; otherwise the rest is empty
     std::string label;
     bool is_label_current = false;
-    bool has_labelled_mtime = false;  // and size
-    std::optional<Bytes> data;        // of a small file, on request
+    bool has_labelled_mtime = false;         // and size
+    std::optional<Bytes> data;               // of a small file, on request
+    std::shared_ptr<SortedPage> first_page;  // of a directory, if SortedRange::descends got it
 
     std::string sort_key() const;  // the name, and a slash for a directory
 };
@@ -32,6 +36,7 @@ struct SortedRange {
     std::string from = {};  // the least sort key
     uint32_t limit = 1'000;
     uint32_t label_bytes = 0;  // labels may be cut to this size
+    bool descends = false;  // also reads small subdirectories, whose entries count towards `limit`
 };
 struct SortedPage {
     std::vector<FoundEntry> entries;
@@ -69,10 +74,12 @@ public:
     uint32_t gid() const;
 
     // An entry for each name of `path`, up to the first that is missing or not a directory.
-    // Only the entry of the last name has a label.
+    // Only the entry of the last name has a label. `with_directory` puts an entry for `directory`
+    // first, and needs cluster format 4.
     Result<std::vector<FoundEntry>> find(InodeId directory,
                                          const std::string& path,
-                                         bool wants_data = false) const;
+                                         bool wants_data = false,
+                                         bool with_directory = false) const;
     Result<SortedPage> read_sorted(const SortedRange& range) const;
 
     // Errc::again: a condition is false. Errc::nosys: the cluster format is below 3.
@@ -93,6 +100,7 @@ public:
 private:
     template <typename Query>
     Result<SortedPage> ask(const char* name, const Query& query) const;
+    Status add_missing_attributes(InodeId directory, SortedPage* page) const;
 
     RemoteFs::Inside& in_;
 };

@@ -26,6 +26,22 @@ bool needs_freed_space(const wire::StatFsT& op, const wire::StatFsInfoT& room) {
            op.growth <= room.total_bytes;
 }
 
+// Another session may have logged changes of such a directory. Its own query has them committed.
+void collapse_covered(const DirectoryLeases& leases, SessionId session, wire::MetaReplyT* page) {
+    std::vector<std::unique_ptr<wire::DirEntryT>> kept;
+    uint8_t depth_max = UINT8_MAX;
+    for (auto& entry : page->entries) {
+        wire::EntryDetailsT& details = *entry->details;
+        if (details.depth > depth_max) continue;
+        const bool collapses =
+            details.is_expanded && leases.is_covered(session, InodeId{entry->ino});
+        depth_max = collapses ? details.depth : UINT8_MAX;
+        if (collapses) details.is_expanded = false;
+        kept.push_back(std::move(entry));
+    }
+    page->entries = std::move(kept);
+}
+
 }  // namespace
 
 struct NamespaceService::Asked {
@@ -390,6 +406,7 @@ void NamespaceService::keep_answer(const wire::QueryT& query, wire::MetaReplyT* 
     } else if (const auto* list = query.op.AsReadDir(); list && found && reply->attr) {
         answer_listing(*session, *list, reply);
     } else if (query.op.AsReadSorted()) {
+        collapse_covered(sessions_.directories(), session->id, reply);
         for (const auto& entry : reply->entries) {
             if (leader_.leases.written_by_other(session->id, InodeId{entry->ino}))
                 entry->attr.reset();

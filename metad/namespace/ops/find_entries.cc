@@ -18,6 +18,9 @@ namespace lumeofs::metad {
 namespace {
 
 constexpr uint32_t kSortedEntriesMax = 1'024;
+// A larger directory is worth a request of its own. Both limits bound the names that a reply reads.
+constexpr size_t kExpandedEntriesMax = 64;
+constexpr uint8_t kExpandedDepthMax = 16;
 
 wire::EntryDetailsT& add_detailed_entry(const DentryRow& name, const InodeRow& row, Reply* reply) {
     wire::DirEntryT& entry = *reply->entries.emplace_back(std::make_unique<wire::DirEntryT>());
@@ -69,6 +72,50 @@ std::vector<DentryRow> sorted_names(const Moment& at, const wire::ReadSortedT& o
     return sorted;
 }
 
+bool may_list(const wire::CallerT& caller, const InodeRow& dir) {
+    return may(caller, dir, kMayRead) && may(caller, dir, kMayExecute);
+}
+
+struct SortedReply {
+    const Moment& at;
+    const wire::CallerT& caller;
+    const wire::ReadSortedT& op;
+    size_t entries_left;
+    size_t bytes = 0;
+    Reply reply = {};
+
+    // False: the reply is full.
+    bool add(const std::vector<DentryRow>& names, uint8_t depth) {
+        for (const DentryRow& name : names) {
+            if (entries_left == 0 || bytes > kMaxReaddirBytes) return false;
+            const std::optional<InodeRow> row = at.inode(name.ino);
+            if (!row) continue;  // its page is being loaded; the next ones can load in parallel
+            --entries_left;
+            wire::EntryDetailsT& details = add_detailed_entry(name, *row, &reply);
+            details.is_readable = may(caller, *row, kMayRead);
+            details.depth = depth;
+            read_label(at, *row, op.label_bytes, &details);
+            bytes += name.name.size() + details.label.size();
+            // A listing that continues inside a directory does not need its first entries.
+            const bool is_continued = depth == 0 && name.name + '/' == op.from;
+            if (op.descends && row->is_dir() && !is_continued && !expand(*row, &details))
+                return false;
+        }
+        return true;
+    }
+
+    bool expand(const InodeRow& dir, wire::EntryDetailsT* details) {
+        if (details->depth == kExpandedDepthMax || !may_list(caller, dir)) return true;
+        wire::ReadSortedT all;
+        all.dir = dir.ino.value;
+        const std::vector<DentryRow> names = sorted_names(at, all, kExpandedEntriesMax + 1);
+        details->is_expanded = names.size() <= kExpandedEntriesMax;
+        if (details->is_expanded) return add(names, static_cast<uint8_t>(details->depth + 1));
+        entries_left -= std::min(entries_left, names.size());
+        return true;
+    }
+};
+
 }  // namespace
 
 uint64_t content_stamp(const InodeRow& row) {
@@ -83,6 +130,10 @@ Reply find_path(const Moment& at, const wire::CallerT& caller, const wire::FindP
     InodeRow row;
     if (Errc e = load_dir(at, InodeId{op.dir}, &row); e != Errc::ok) return reply_error(e);
     Reply reply;
+    if (op.with_dir) {
+        const DentryRow self{row.ino, "", row.ino, dentry_type(row)};
+        add_detailed_entry(self, row, &reply).is_readable = may(caller, row, kMayRead);
+    }
     for (size_t start = 0; start <= op.path.size();) {
         if (!row.is_dir()) return reply;
         if (!may(caller, row, kMayExecute)) return reply_error(Errc::acces);
@@ -109,22 +160,11 @@ Reply find_path(const Moment& at, const wire::CallerT& caller, const wire::FindP
 Reply read_sorted(const Moment& at, const wire::CallerT& caller, const wire::ReadSortedT& op) {
     InodeRow dir;
     if (Errc e = load_dir(at, InodeId{op.dir}, &dir); e != Errc::ok) return reply_error(e);
-    if (!may(caller, dir, kMayRead) || !may(caller, dir, kMayExecute))
-        return reply_error(Errc::acces);
+    if (!may_list(caller, dir)) return reply_error(Errc::acces);
     const size_t limit = std::clamp(op.limit, 1U, kSortedEntriesMax);
-    Reply reply;
-    size_t bytes = 0;
-    for (const DentryRow& name : sorted_names(at, op, limit + 1)) {
-        if (reply.entries.size() == limit || bytes > kMaxReaddirBytes) return reply;
-        const std::optional<InodeRow> row = at.inode(name.ino);
-        if (!row) continue;  // its page is being loaded; the next ones can load in parallel
-        wire::EntryDetailsT& details = add_detailed_entry(name, *row, &reply);
-        details.is_readable = may(caller, *row, kMayRead);
-        read_label(at, *row, op.label_bytes, &details);
-        bytes += name.name.size() + details.label.size();
-    }
-    reply.at_end = true;
-    return reply;
+    SortedReply page{at, caller, op, limit};
+    page.reply.at_end = page.add(sorted_names(at, op, limit + 1), 0);
+    return std::move(page.reply);
 }
 
 }  // namespace lumeofs::metad
