@@ -133,6 +133,8 @@ constexpr Word kWords[] = {
     {"--reuse", "Print the existing token if it has this name and these rights"},
     {"--stored", "For a copy that no mount renews: `key retire` waits for `token reissue`"},
     {"--s3", "Enable access through S3, and print the credentials"},
+    {"--bucket=NAME", "With --s3: open only this existing bucket of the export"},
+    {"--public", "With --bucket: let anybody download its objects without credentials"},
     {"--max-ops=N", "Maximum metadata operations per second (default: unlimited)"},
     {"--metad", "Run only a metadata server, without a chunk server"},
     {"--metads=LIST", "Metadata servers: HOST:PORT,HOST:PORT… (default: $LUMEOFS_METADS)"},

@@ -443,7 +443,7 @@ constexpr Command kCommands[] = {
      "Create and print a token",
      "--name=NAME --role=ROLE --export=REMOTE --ro --root --as=UID:GID --uids=RANGE --net=LIST "
      "--expires=TIME --max-ops=N --uses=N --volume=VOLUME --mirror --manage --no-manage --s3 "
-     "--gateway --reuse --stored",
+     "--bucket=NAME --public --gateway --reuse --stored",
      create_token},
     {"token list", "List all tokens", "", list_tokens},
     {"token extend", "Postpone the expiry of a token", "WHICH --expires=TIME", extend_token},

@@ -66,6 +66,7 @@ std::string secret_text(const Json& key) {
 // "": it is installed with `lumeofs join`.
 std::string_view storage_advice(const Json& key) {
     const std::string role = key["role"].text();
+    if (key["public"].flag()) return "Anybody can download what the bucket's modes allow to others";
     if (role == "s3") return "Give these credentials to its S3 clients";
     return role == "manager" || role == "gateway" ? "Store it in a file with mode 0600" : "";
 }
@@ -109,7 +110,7 @@ int create_token(Call& call) {
     const ApiAnswer answer =
         ask_about_token(call,
                         "POST /tokens name role export ro root as uids net expires max_ops uses "
-                        "volume mirror manage no_manage s3 gateway reuse stored");
+                        "volume mirror manage no_manage s3 bucket public gateway reuse stored");
     return call.tell(answer, [&](const Json& key) {
         std::string next(storage_advice(key));
         if (call["stored"].flag()) next = "After each key rotation: lumeofs token reissue NAME";

@@ -266,7 +266,7 @@ inline constexpr Route kRoutes[] = {
 
     {"GET /tokens limit after", Right::admin, list_tokens},
     {"POST /tokens name role export ro root as uids net expires max_ops uses volume mirror "
-     "manage no_manage s3 gateway reuse stored",
+     "manage no_manage s3 bucket public gateway reuse stored",
      Right::admin,
      create_token},
     {"DELETE /tokens/*", Right::admin, revoke_token},

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cctype>
 
 #include "common/base/network.h"
 #include "common/base/quantities.h"
@@ -58,7 +59,8 @@ const char* first_given(const Json& given, std::initializer_list<const char*> na
 }
 
 Status check_key_options(const Json& given, Role role) {
-    const char* narrows = first_given(given, {"ro", "as", "uids", "no_manage", "s3"});
+    const char* narrows =
+        first_given(given, {"ro", "as", "uids", "no_manage", "s3", "bucket", "public"});
     const char* of_files = narrows ? narrows : first_given(given, {"export", "manage"});
     const char* of_mounts =
         of_files ? of_files : first_given(given, {"root", "max_ops", "volume", "mirror"});
@@ -73,6 +75,13 @@ Status check_key_options(const Json& given, Role role) {
         why = fmt::format("a mirror token needs full access: omit {}", of_files);
     } else if (given["manage"].flag() && narrows) {
         why = fmt::format("a manager key has root access to its export: omit {}", narrows);
+    } else if (!given["bucket"].is_null() && !given["s3"].flag()) {
+        why = "bucket is for S3 keys only: add s3";
+    } else if (given["public"].flag() && given["bucket"].is_null()) {
+        why = "a public key opens one bucket: add bucket";
+    } else if (const char* user = first_given(given, {"root", "as", "uids"});
+               user && given["public"].flag()) {
+        why = fmt::format("a public key reads as the user nobody: omit {}", user);
     }
     return why.empty() ? Status() : Status(Errc::inval, why);
 }
@@ -93,6 +102,19 @@ Status wrong_argument(const ApiRequest& request, std::string_view key, std::stri
         fmt::format("{} must be {}, not {}", key, expected, request.arguments[key].compact()));
 }
 
+Result<std::string> exported_path(const ApiRequest& request) {
+    const Json path = request.arguments["export"], bucket = request.arguments["bucket"];
+    const std::string top = path.is_null() ? "/" : path.text(), name = bucket.text();
+    if (bucket.is_null()) return top;
+    const auto is_plain = [](unsigned char c) {
+        return std::isalnum(c) != 0 || c == '.' || c == '-' || c == '_';
+    };
+    if (name.empty() || name.size() > kMaxNameBytes || name.starts_with('.') ||
+        !std::ranges::all_of(name, is_plain))
+        return wrong_argument(request, "bucket", "the name of a bucket, without its path");
+    return top + (top.ends_with('/') ? "" : "/") + name;
+}
+
 Status read_export(const ApiRequest& request, const KeyDirectory& in, wire::CredentialT* key) {
     const Json& given = request.arguments;
     LFS_TRY(check_key_options(given, Role{key->role}));
@@ -101,15 +123,17 @@ Status read_export(const ApiRequest& request, const KeyDirectory& in, wire::Cred
     key->mirror = given["mirror"].flag();
     key->manages = given["manage"].flag();
     key->s3 = given["s3"].flag();
+    key->bucket = given["bucket"].text();
+    key->is_public = given["public"].flag();
     if (key->manages && in.snapshot != 0)
         return Status(Errc::inval, "a snapshot is read-only, and cannot have a manager key");
     key->exported = std::make_unique<wire::ExportT>();
     wire::ExportT& exported = *key->exported;
-    exported.path = given["export"].is_null() ? "/" : given["export"].text();
+    LFS_ASSIGN(exported.path, exported_path(request));
     exported.group = key->mirror ? in.group.value_or(0) : in.group;
     exported.root = in.root.value;
     exported.snapshot = in.snapshot;
-    exported.read_only = given["ro"].flag() || in.snapshot != 0;
+    exported.read_only = given["ro"].flag() || key->is_public || in.snapshot != 0;
     exported.no_manage = given["no_manage"].flag() || key->s3;
     if (!key->mirror && !key->manages) {
         LFS_ASSIGN(exported.ids, id_map_of(request));
@@ -156,6 +180,7 @@ Status read_bounds(const ApiRequest& request, Nanos now, wire::CredentialT* key)
 Status limit_to_manager(const wire::CredentialT& manager, wire::CredentialT* key) {
     if (!key->exported || key->manages || key->mirror)
         return Status(Errc::perm, "a manager key issues only client keys for file access");
+    if (key->is_public) return Status(Errc::perm, "only an administrator can publish a bucket");
     wire::ExportT& exported = *key->exported;
     exported.no_manage = true;
     const std::string path = manager.exported->path + exported.path;
@@ -185,6 +210,8 @@ void copy_rights(const wire::CredentialT& from, wire::CredentialT* to) {
     to->manages = from.manages;
     to->issuer = from.issuer;
     to->s3 = from.s3;
+    to->bucket = from.bucket;
+    to->is_public = from.is_public;
     to->gateway = from.gateway;
 }
 

@@ -7,7 +7,7 @@
 
 namespace lumeofs::metad {
 
-// The directory that the argument `export` names.
+// The directory at exported_path().
 struct KeyDirectory {
     std::optional<uint32_t> group;
     InodeId root;
@@ -15,6 +15,9 @@ struct KeyDirectory {
 };
 
 Status wrong_argument(const ApiRequest& request, std::string_view key, std::string_view expected);
+
+// The argument `export`, followed by `bucket` if there is one.
+Result<std::string> exported_path(const ApiRequest& request);
 
 // These require the key's role.
 Status read_export(const ApiRequest& request, const KeyDirectory& in, wire::CredentialT* key);

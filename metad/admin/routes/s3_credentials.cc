@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/admin/routes/s3_credentials.h"
 
+#include <tuple>
+
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
 
@@ -9,6 +11,7 @@ namespace {
 
 constexpr size_t kS3SecretBytes = 20;
 constexpr std::string_view kAccessKeyPrefix = "LFS";
+constexpr std::string_view kPublicPrefix = "public.";  // and a bucket, instead of a key's ID
 
 std::string access_key_id(uint64_t key, uint16_t generation) {
     return fmt::format("{}{}G{}", kAccessKeyPrefix, key, generation);
@@ -24,10 +27,34 @@ Result<auth::ClusterKeys*> keys_for_gateway(Office& at, const ApiRequest& reques
 Json s3_key_json(const auth::ClusterKeys& keys, const wire::CredentialT& key, uint16_t generation) {
     return s3_credentials_json(keys.token_for(Role::client, {}, key.id, generation))
         .merge({{"name", key.name},
+                {"bucket", Json::unless_empty(key.bucket)},
                 {"key", auth::token_line(keys.token_for(Role::client, {}, key.id))}});
 }
 
+// The newest, or null.
+const wire::CredentialT* public_key_of(Leader& leader, std::string_view bucket) {
+    const wire::CredentialT* found = nullptr;
+    for (const auto& [id, key] : leader.state.credentials()) {
+        if (key.is_public && key.bucket == bucket && !leader.passes.has_ended(id)) found = &key;
+    }
+    return found;
+}
+
 }  // namespace
+
+Status check_bucket_key(Leader& leader, const wire::CredentialT& key) {
+    if (!key.bucket.empty() && !leader.format().has(Feature::bucket_keys))
+        return Status(Errc::conflict, "this needs cluster format 4: see `lumeofs upgrade status`");
+    const wire::CredentialT* other = key.is_public ? public_key_of(leader, key.bucket) : nullptr;
+    const auto place = [](const wire::ExportT& one) {
+        return std::tuple(one.group.value_or(0), one.root, one.snapshot);
+    };
+    if (!other || place(*other->exported) == place(*key.exported)) return {};
+    return Status(Errc::exist,
+                  fmt::format("the key {} publishes another bucket of that name: revoke it, or "
+                              "rename this bucket",
+                              other->name));
+}
 
 Json s3_credentials_json(const auth::Token& key) {
     const auth::Secret secret = key.secret.derive("s3");
@@ -39,6 +66,10 @@ Json s3_credentials_json(const auth::Token& key) {
 void find_s3_key(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const auth::ClusterKeys* const keys, keys_for_gateway(at, request));
     const std::string& asked = request.subject;
+    if (asked.starts_with(kPublicPrefix)) {
+        if (const auto* key = public_key_of(at.leader, asked.substr(kPublicPrefix.size())))
+            return done({200, s3_key_json(*keys, *key, keys->current().generation)});
+    }
     const std::string numbers = asked.substr(std::min(asked.size(), kAccessKeyPrefix.size()));
     const uint64_t id = parse_number(numbers.substr(0, numbers.find('G'))).value_or(0);
     const wire::CredentialT* key = at.leader.state.credential(id);

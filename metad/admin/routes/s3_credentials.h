@@ -9,9 +9,13 @@
 
 #include "common/admin/json.h"
 #include "common/auth/token.h"
+#include "metad/service/leader/leader.h"
 
 namespace lumeofs::metad {
 
 Json s3_credentials_json(const auth::Token& key);
+// Before a key is created or continued. An unsigned request names only its bucket, so the valid
+// public keys of one name must open the same directory.
+Status check_bucket_key(Leader& leader, const wire::CredentialT& key);
 
 }  // namespace lumeofs::metad

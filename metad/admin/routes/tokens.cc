@@ -88,6 +88,7 @@ Result<wire::CredentialT> key_to_continue(Leader& leader, const std::string& tex
     if (const wire::CredentialT* other = find_key(leader, key->name, key->issuer);
         other && other != key)
         return Status(Errc::conflict, name_of(*other) + " has taken the name of that key");
+    LFS_TRY(check_bucket_key(leader, *key));
     return *key;
 }
 
@@ -142,6 +143,8 @@ Json key_json(Leader& leader, const wire::CredentialT& key, Nanos now) {
          : is_expired               ? "expired"
                                     : "used"},
         {"export", Json::unless_empty(opens)},
+        {"bucket", Json::unless_empty(key.bucket)},
+        {"public", key.is_public},
         {"access", exported ? Json(exported->read_only ? "ro" : "rw") : Json()},
         {"ids", exported ? Json(ids_text(*exported)) : Json()},
         {"networks", Json::unless_empty(fmt::format("{}", fmt::join(key.networks, ",")))},
@@ -315,8 +318,9 @@ static void create_token_for(Office& at,
                                          name_of(*other),
                                          reuses ? ", with other rights" : ""))));
     }
-    if (status = check_room_for_key(at.leader, key.issuer); !status.is_ok())
-        return done(api_error(status));
+    status = check_room_for_key(at.leader, key.issuer);
+    if (status.is_ok()) status = check_bucket_key(at.leader, key);
+    if (!status.is_ok()) return done(api_error(status));
     // Two pending keys could otherwise get one name.
     if (std::exchange(at.is_creating_key, true)) {
         at.leader.loop.after(
@@ -333,10 +337,10 @@ static void create_token_for(Office& at,
 
 void create_token(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (const auto keys = keys_of(at.here); !keys) return done(api_error(keys.status()));
-    const Json path = request.arguments["export"];
+    LFS_OR_ANSWER(const std::string path, exported_path(request));
     Json name = request.arguments["volume"];
     if (name.is_null()) name = Json::unless_empty(volume_of_manager(at.leader, request.manager));
-    ApiRequest find{"GET", "/login/directory", {{"path", path.is_null() ? Json("/") : path}}};
+    ApiRequest find{"GET", "/login/directory", {{"path", path}}};
     find.manager = request.manager;
     find.address = request.address;
     const auto create_in = [&](std::optional<uint32_t> group) -> ApiDone {
