@@ -3,14 +3,13 @@
 
 #include "common/base/log.h"
 #include "common/base/text.h"
-#include "common/base/words.h"
 #include "http/access.h"
+#include "s3/admission.h"
 #include "s3/calls/failure.h"
-#include "s3/calls/routes.h"
+#include "s3/cors.h"
 #include "s3/protocol/encoding.h"
 #include "s3/protocol/limits.h"
 #include "s3/slow_reply.h"
-#include "s3/store/key_path.h"
 
 namespace lumeofs::s3 {
 namespace {
@@ -22,18 +21,7 @@ bool has_body(const http::Visit& visit) {
     });
 }
 
-Status check_body_size(const Route& route, uint64_t size) {
-    if (route.open_writer) {
-        if (size <= kBodyBytesMax) return {};
-        return error(Code::entity_too_large,
-                     "a request is limited to " + size_text(kBodyBytesMax) + ": upload in parts");
-    }
-    const size_t limit = route.target.starts_with("POST") ? kXmlBytesMax : kOtherBodyBytesMax;
-    if (size <= limit) return {};
-    return error(Code::max_message_length_exceeded, "this body is limited to " + size_text(limit));
-}
-
-// An unsigned request is never an S3 call, so these paths hide no bucket.
+// An unsigned request for a bucket is never served, so these paths hide none.
 bool is_monitoring(const Request& request) {
     return !is_signed(request) && (request.method == "GET" || request.method == "HEAD") &&
            (request.path == "/health" || request.path == "/metrics");
@@ -76,23 +64,27 @@ public:
     std::optional<Reply> begin() override {
         status_ = prepare();
         visit_.may_take_long = status_.is_ok() && call_;
-        if (!visit_.may_take_long && has_body(visit_)) return finish();
+        if (!visit_.may_take_long && !form_ && has_body(visit_)) return finish();
         return std::nullopt;
     }
 
     void take(View input) override {
         gateway_.statistics.received_bytes += input.size();
-        if (!call_) return;
-        status_ = call_->body.add(as_text(input), [this](std::string_view data) {
-            if (call_->writer) return call_->writer->append(as_view(data));
-            call_->document += data;
-            return Status();
-        });
+        if (!status_.is_ok() || (!call_ && !form_)) return;
+        const Sink into_body = [this](std::string_view data) { return add_to_body(data); };
+        const auto open_file = [this](const Form& form) {
+            return start_call(admission_.admit(form));
+        };
+        status_ =
+            form_ ? form_->add(as_text(input), open_file, into_body) : into_body(as_text(input));
+        // Until its signature holds, a form has the deadline of a request's headers.
+        if (call_) visit_.may_take_long = true;
         if (!status_.is_ok()) call_.reset();
     }
 
     Reply finish() override {
-        Reply reply = call_ && route_->is_slow() ? answer_slowly() : answer();
+        Reply reply = call_ && admission_.route()->is_slow() ? answer_slowly() : answer();
+        cors_.add_headers(&reply);
         reply.headers["x-amz-request-id"] = id_;
         std::atomic<uint64_t>& sent = gateway_.statistics.sent_bytes;
         sent += reply.body.size();
@@ -115,48 +107,41 @@ private:
             request_,
             parse_request(visit_.method, visit_.uri, visit_.fields, gateway_.options.domains));
         if (is_monitoring(request_)) return {};
-        if (request_.method == "OPTIONS" || (request_.method == "POST" && request_.query.empty()))
-            return error(Code::not_implemented, "CORS and form uploads are not supported");
-
-        LFS_ASSIGN(const Signature signature,
-                   parse_signature(request_, gateway_.clock.wall_now() / kSecond));
-        LFS_ASSIGN(const AccessKey key, find_key(signature.access_key));
-        LFS_ASSIGN(const Signer signer, verify_signature(request_, signature, key.secret));
-        key_name_ = key.name;
-        LFS_TRY(move_parameters_to_headers(&request_));
-        LFS_ASSIGN(route_, find_route(request_));
-
-        LFS_ASSIGN(Checksum expected, checksum_in(request_.headers));
-        // In this call the header describes the object, not the body.
-        if (route_->handler == complete_multipart_upload) expected = {};
-        LFS_ASSIGN(Body body, Body::open(request_, signature.payload, signer, expected));
-        LFS_TRY(check_body_size(*route_, body.size()));
-        const auto connection = gateway_.keys.connect(key);
-        LFS_TRY(store::explain_lost_root(connection.status()));
-        call_.emplace(Call{request_,
-                           store::Store(*connection),
-                           gateway_.options.region,
-                           key_name_,
-                           std::move(body)});
-        return route_->open_writer ? open_writer(*call_) : Status();
+        cors_ = Cors(gateway_.options.cors_origins, request_);
+        // Behind a proxy with TLS, only that header tells how clients reach the gateway.
+        const bool has_tls = visit_.has_tls || request_.header("x-forwarded-proto") == "https";
+        origin_ = (has_tls ? "https://" : "http://") + request_.header("host");
+        if (request_.method == "OPTIONS") return {};
+        if (!is_form_upload(request_)) return start_call(admission_.admit());
+        if (parse_unsigned(request_.header("content-length")) > kBodyBytesMax + kFormTextBytesMax)
+            return error(Code::entity_too_large, "the file of a form is limited to 5 GiB");
+        LFS_ASSIGN(form_, FormDecoder::open(request_.header("content-type")));
+        return {};
     }
 
-    Status open_writer(Call& call) const {
-        LFS_TRY(route_->open_writer(call));
-        call.hash_thread = HashThread::start(call.body);
+    Status start_call(Result<Body> body) {
+        LFS_TRY(body);
+        LFS_ASSIGN(store::Store own, admission_.open_store());
+        Call& call = call_.emplace(Call{request_,
+                                        std::move(own),
+                                        gateway_.options.region,
+                                        admission_.key_name(),
+                                        origin_,
+                                        std::move(*body)});
+        if (!admission_.route()->open_writer) return {};
+        LFS_TRY(admission_.route()->open_writer(call));
+        if (!form_) call.hash_thread = HashThread::start(call.body);
         if (call.hash_thread)
             call.writer->observe([&call](const Buffer& piece) { call.hash_thread->add(piece); });
         return {};
     }
 
-    // The caller is not authenticated yet, and learns nothing about the cluster.
-    Result<AccessKey> find_key(const std::string& id) {
-        Result<AccessKey> key = gateway_.keys.find(id);
-        if (key) return key;
-        if (key.code() == Errc::acces)
-            return error(Code::invalid_access_key_id,
-                         "the access key is unknown, expired or revoked");
-        return error(Code::service_unavailable, "the gateway cannot check access keys now");
+    Status add_to_body(std::string_view input) {
+        return call_->body.add(input, [this](std::string_view data) {
+            if (call_->writer) return call_->writer->append(as_view(data));
+            call_->document += data;
+            return Status();
+        });
     }
 
     Reply answer_slowly() {
@@ -176,16 +161,20 @@ private:
 
     Result<Reply> run() {
         LFS_TRY(status_);
+        if (request_.method == "OPTIONS") return cors_.answer_preflight(request_);
+        if (form_) LFS_TRY(form_->finish());
         if (!call_) return answer_monitor(gateway_, request_.path, peer_);
         call_->hash_thread.reset();
         LFS_ASSIGN(call_->sums, call_->body.finish());
-        return route_->handler(*call_);
+        return admission_.route()->handler(*call_);
     }
 
     Reply error_reply() const {
         const Failure failure = describe_failure(status_);
         XmlWriter xml("Error");
         xml.text("Code", failure.kind.name).text("Message", failure.message);
+        if (store::fault_of(status_) == store::Fault::precondition_failed)
+            xml.text("Condition", failure.message.substr(failure.message.rfind(' ') + 1));
         Reply reply = xml_reply(xml.text("Resource", request_.path).text("RequestId", id_));
         reply.status = failure.kind.http_status;
         if (reply.status == 503) reply.headers["Retry-After"] = "1";
@@ -194,17 +183,18 @@ private:
 
     // The query is never logged, because a presigned one is a credential.
     void record() const {
-        const std::string_view operation = route_ ? route_->name : "Other";
+        const Route* route = admission_.route();
+        const std::string_view operation = route ? route->name : "Other";
         const Nanos duration = gateway_.clock.now() - began_;
         gateway_.statistics.count_request(operation, http_status_, duration);
-        const bool is_server_error = route_ && http_status_ >= 500 && http_status_ != 501;
+        const bool is_server_error = route && http_status_ >= 500 && http_status_ != 501;
         if (!is_server_error && !gateway_.options.logs_requests) return;
         const std::string object = excerpt(request_.bucket + "/" + request_.key, 1'200);
         log_line(is_server_error ? LogLevel::warn : LogLevel::info,
                  fmt::format("{} {} {} {} {} {} {}ms{}",
                              id_,
                              peer_,
-                             shell_word(key_name_),
+                             shell_word(admission_.key_name()),
                              operation,
                              shell_word(object),
                              http_status_,
@@ -217,8 +207,10 @@ private:
     const std::string peer_, id_;
     const Nanos began_;
     Request request_;
-    std::string key_name_ = "-";
-    const Route* route_ = nullptr;
+    Admission admission_{gateway_, request_};
+    Cors cors_;
+    std::string origin_;
+    std::optional<FormDecoder> form_;
     std::optional<Call> call_;
     Status status_;
     int http_status_ = 0;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The course of one request: parse, authenticate, route, receive the body, reply, count.
-// No body is read and no file is touched before the signature holds.
+// No file is touched before the request is admitted, and of its body only a form's fields are read.
 // single-thread: that of its connection, which may wait.
 #pragma once
 

@@ -12,6 +12,8 @@
 #include "common/config/addresses.h"
 #include "common/env/daemon.h"
 #include "common/env/posix_file_system.h"
+#include "s3/cors.h"
+#include "s3/keys/credentials_file.h"
 #include "s3/protocol/encoding.h"
 
 namespace lumeofs::s3 {
@@ -41,14 +43,11 @@ Status read_credentials(const std::string& path, AccessKeys::Options* keys) {
     struct stat file = {};
     if (stat(path.c_str(), &file) != 0 || (file.st_mode & S_IRWXO) != 0)
         return {Errc::config, "other users can access the secret: chmod 600 " + shell_word(path)};
-    for (const std::string_view line : split(text, '\n')) {
-        const auto [name, value] = cut(trim(line), '=');
-        if (name == "AWS_ACCESS_KEY_ID") keys->fixed_id = without_quotes(value);
-        if (name == "AWS_SECRET_ACCESS_KEY") keys->fixed_secret = without_quotes(value);
-    }
-    if (!keys->fixed_id.empty() && !keys->fixed_secret.empty()) return {};
-    return {Errc::config,
-            path + " needs the lines AWS_ACCESS_KEY_ID=... and AWS_SECRET_ACCESS_KEY=..."};
+    const Result<FixedCredentials> found = parse_credentials(text);
+    if (!found) return found.status().with_context(shell_word(path));
+    keys->fixed_id = found->id;
+    keys->fixed_secret = found->secret;
+    return {};
 }
 
 Result<AccessKeys::Options> read_cluster_options(const CommandLine& given) {
@@ -56,7 +55,6 @@ Result<AccessKeys::Options> read_cluster_options(const CommandLine& given) {
     LFS_ASSIGN(keys.client.metads, read_metads(given));
     keys.client.host = host_name();
     keys.client.identify = own_process_identity;
-    keys.client.mount_path = "lumeofs-s3";
     keys.client.soft = true;
     keys.client.timeo = 30 * kSecond;  // clients give up after 60 s
     keys.client.dirty_limit = keys.client.cache_limit = kBufferBytesPerKey;
@@ -97,6 +95,30 @@ bool is_dns_name(std::string_view name) {
            name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-") == name.npos;
 }
 
+Status read_request_rules(const CommandLine& given, Options* options) {
+    for (const std::string& list : given.all("--cors-origin")) {
+        for (const std::string_view text : split(list, ',')) {
+            const std::optional<std::string> pattern = parse_origin_pattern(text);
+            if (!pattern)
+                return invalid_option(
+                    "--cors-origin",
+                    text,
+                    "*, or like https://app.example.org or https://*.example.org");
+            options->cors_origins.push_back(*pattern);
+        }
+    }
+    for (const std::string& text : given.all("--ignore-header")) {
+        const std::string& name = options->ignored_headers.emplace_back(lower_case(text));
+        if (!name.starts_with("x-amz-") || !is_header_name(name) || name.ends_with('*'))
+            return invalid_option("--ignore-header", text, "the name of one x-amz-* header");
+        // Without one of these, a request would store other data than its client means.
+        if (name.starts_with("x-amz-copy-source") || name == "x-amz-write-offset-bytes" ||
+            name == "x-amz-rename-source")
+            return {Errc::config, "ignoring " + name + " would destroy data"};
+    }
+    return {};
+}
+
 }  // namespace
 
 std::string Options::url() const {
@@ -114,6 +136,8 @@ CommandSyntax command_syntax() {
              {"--certificate-key=FILE", "Its private key, if that is a separate file"},
              {"--plain-http", "Serve other hosts without TLS"},
              {"--domain=NAME", "Accept BUCKET.NAME as a host name; may be repeated"},
+             {"--cors-origin=URL", "Web pages of this origin may send requests; may be repeated"},
+             {"--ignore-header=NAME", "Ignore this unsupported x-amz-* header; may be repeated"},
              {"--region=NAME", "Region to report (default: us-east-1)"},
              {"--upload-expiry=TIME", "Abort multipart uploads idle for this long (default: 7d)"},
              {"--metrics-from=NETWORK", "May read /metrics; may be repeated (default: loopback)"},
@@ -124,6 +148,7 @@ CommandSyntax command_syntax() {
 Result<Options> read_options(const CommandLine& given) {
     Options options;
     LFS_TRY(read_listener(given, &options));
+    LFS_TRY(read_request_rules(given, &options));
     for (const std::string& domain : given.all("--domain")) {
         if (!is_dns_name(options.domains.emplace_back(lower_case(domain))))
             return invalid_option("--domain", domain, "a host name such as s3.example.org");

@@ -14,6 +14,8 @@ struct Options {
     uint16_t port = 0;
     std::string certificate_file, certificate_key_file;  // "": plain HTTP
     std::vector<std::string> domains;
+    std::vector<std::string> cors_origins;     // of parse_origin_pattern()
+    std::vector<std::string> ignored_headers;  // in lower case
     std::string region;
     std::vector<Network> metrics_networks;
     Nanos upload_expiry = 0;

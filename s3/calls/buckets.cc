@@ -12,6 +12,8 @@ Result<Reply> list_buckets(Call& call) {
     const std::string prefix = call.request.parameter("prefix");
     const std::string after = call.request.parameter("continuation-token");
     LFS_ASSIGN(std::vector<store::BucketInfo> buckets, call.store.list_buckets());
+    const std::string region = call.request.parameter("bucket-region");
+    if (!region.empty() && region != call.region) buckets.clear();
     std::erase_if(buckets, [&](const store::BucketInfo& bucket) {
         return bucket.name <= after || !bucket.name.starts_with(prefix);
     });
@@ -37,7 +39,8 @@ Result<Reply> create_bucket(Call& call) {
         LFS_ASSIGN(const XmlElement settings,
                    parse_xml(call.document, "CreateBucketConfiguration"));
         for (const XmlElement& setting : settings.children) {
-            if (setting.name != "LocationConstraint")
+            const bool is_empty_list = setting.name == "Tags" && setting.children.empty();
+            if (setting.name != "LocationConstraint" && !is_empty_list)
                 return error(Code::not_implemented, "only LocationConstraint is supported");
         }
     }
@@ -50,7 +53,8 @@ Result<Reply> create_bucket(Call& call) {
 }
 
 Result<Reply> head_bucket(Call& call) {
-    LFS_TRY(call.store.find_bucket(call.request.bucket));
+    LFS_ASSIGN(const store::BucketInfo bucket, call.store.find_bucket(call.request.bucket));
+    if (!bucket.may_list) return error(Code::access_denied, "the bucket is closed to this user");
     Reply reply = empty_reply(200);
     reply.headers["x-amz-bucket-region"] = call.region;
     return reply;

@@ -2,6 +2,7 @@
 #include "s3/calls/call.h"
 
 #include "s3/protocol/encoding.h"
+#include "s3/protocol/metadata.h"
 
 namespace lumeofs::s3 {
 namespace {
@@ -42,6 +43,32 @@ Checksum stored_checksum(const Fields& stored) {
     return found && is_header_value(found->value) ? *found : Checksum();
 }
 
+// A file's owner can forge them on a mount.
+Tags stored_tags(const Fields& stored) {
+    const Result<Tags> tags = parse_tag_header(field_value(stored, store::kTagsHeader));
+    return tags ? *tags : Tags();
+}
+
+Result<Fields> headers_to_store(const Request& request) {
+    LFS_ASSIGN(Fields headers, metadata_to_store(request));
+    LFS_ASSIGN(const Tags tags, parse_tag_header(request.header(store::kTagsHeader)));
+    if (!tags.empty()) headers.emplace_back(store::kTagsHeader, tag_header(tags));
+    return headers;
+}
+
+std::string object_url(const Call& call) {
+    return call.origin + uri_encode(call.request.path, UriPart::path);
+}
+
+Status unmet_read_condition(const Request& request,
+                            const std::string& prefix,
+                            http::Conditions::Verdict verdict) {
+    const bool wants_same = verdict == http::Conditions::Verdict::failed;
+    const std::string by_etag = prefix + (wants_same ? "If-Match" : "If-None-Match");
+    const std::string by_time = prefix + (wants_same ? "If-Unmodified-Since" : "If-Modified-Since");
+    return store::unmet_condition(request.has_header(lower_case(by_etag)) ? by_etag : by_time);
+}
+
 http::Conditions read_conditions(const Request& request, const std::string& prefix) {
     return http::Conditions([&](const char* spelling) {
         const std::string name = prefix + lower_case(spelling), value = request.header(name);
@@ -69,7 +96,7 @@ Result<std::unique_ptr<store::ObjectReader>> open_copy_source(const Call& call) 
     const auto verdict = read_conditions(call.request, "x-amz-copy-source-")
                              .evaluate(validators_of(source->info()), true);
     if (verdict == http::Conditions::Verdict::proceed) return source;
-    return error(Code::precondition_failed, "the source does not meet the condition");
+    return unmet_read_condition(call.request, "x-amz-copy-source-", verdict);
 }
 
 Status read_range(store::ObjectReader& reader, ByteRange range, const Sink& sink) {
@@ -77,7 +104,6 @@ Status read_range(store::ObjectReader& reader, ByteRange range, const Sink& sink
     for (uint64_t done = 0; done < range.length; done += kPieceBytes) {
         const uint64_t length = std::min(kPieceBytes, range.length - done);
         LFS_ASSIGN(const client::ReadData data, reader.read(range.offset + done, length));
-        if (data.size != length) return {Errc::again, "the file was truncated during the read"};
         for (const Buffer& part : data.parts) LFS_TRY(sink(as_text(part.view())));
     }
     return {};

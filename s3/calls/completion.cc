@@ -5,6 +5,7 @@
 
 #include "common/base/text.h"
 #include "s3/protocol/encoding.h"
+#include "s3/protocol/limits.h"
 #include "s3/protocol/xml.h"
 
 namespace lumeofs::s3 {
@@ -59,6 +60,11 @@ Status settle_checksum(const Request& request,
         return error(Code::bad_digest,
                      fmt::format("the parts have the {} {} {}", type, kind->name, value));
     headers->emplace_back(kind->header, value);
+    std::string of_parts;
+    for (const store::PartInfo& part : parts)
+        of_parts += field_value(part.headers, kind->header) + ",";
+    if (of_parts.size() <= kPartChecksumsBytesMax)
+        headers->emplace_back(kPartChecksumsHeader, std::move(of_parts));
     return {};
 }
 

@@ -4,9 +4,7 @@
 
 #include "s3/calls/completion.h"
 #include "s3/calls/routes.h"
-#include "s3/protocol/encoding.h"
 #include "s3/protocol/limits.h"
-#include "s3/protocol/metadata.h"
 
 namespace lumeofs::s3 {
 namespace {
@@ -32,7 +30,7 @@ Result<const ChecksumKind*> planned_checksum(const Call& call) {
 
 Result<Reply> create_multipart_upload(Call& call) {
     const Request& request = call.request;
-    LFS_ASSIGN(Fields headers, metadata_to_store(request));
+    LFS_ASSIGN(Fields headers, headers_to_store(request));
     LFS_ASSIGN(const Fields plan, checksum_plan(request));
     headers.insert(headers.end(), plan.begin(), plan.end());
     LFS_ASSIGN(const std::string id, call.store.start_upload(request.bucket, request.key, headers));
@@ -62,13 +60,15 @@ Result<Reply> upload_part_copy(Call& call) {
         parse_copy_range(call.request.header("x-amz-copy-source-range"), source->info().size));
     if (range.length > kBodyBytesMax)
         return error(Code::entity_too_large, "a part is limited to 5 GiB");
-    LFS_ASSIGN(const auto writer, call.store.put_part(upload_of(call), number, range.length));
+    LFS_ASSIGN(const auto writer,
+               call.store.put_part(upload_of(call), number, range.length, source.get()));
     call.accept();
     ContentHasher hasher(kind);
     LFS_TRY(read_range(*source, range, [&](std::string_view data) {
         hasher.add(data);
         return writer->append(as_view(data));
     }));
+    LFS_TRY(source->confirm());
     const ContentSums sums = hasher.finish();
     LFS_ASSIGN(const store::ObjectInfo part, writer->commit(sums.etag, sums.checksum.as_headers()));
     XmlWriter xml("CopyPartResult");
@@ -115,7 +115,7 @@ Result<Reply> complete_multipart_upload(Call& call) {
     LFS_ASSIGN(const store::ObjectInfo object,
                call.store.complete_upload(upload_of(call), listed, condition, describe));
     XmlWriter xml("CompleteMultipartUploadResult");
-    xml.text("Location", uri_encode(request.path, UriPart::path));
+    xml.text("Location", object_url(call));
     xml.text("Bucket", request.bucket)
         .optional_text("Key", request.key)
         .text("ETag", in_quotes(object.etag));

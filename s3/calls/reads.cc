@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // The calls that read an object.
 #include <numeric>
+#include <set>
 
 #include "common/base/copy_bytes.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
 #include "s3/calls/failure.h"
 #include "s3/calls/routes.h"
+#include "s3/protocol/encoding.h"
+#include "s3/protocol/limits.h"
 #include "s3/protocol/metadata.h"
 #include "s3/protocol/range.h"
 
@@ -30,6 +33,14 @@ Result<std::optional<ByteRange>> range_of_part(const Request& request,
     return std::optional(ByteRange{std::accumulate(sizes.begin(), part, uint64_t{0}), *part});
 }
 
+// `index` counts from 0.
+Checksum part_checksum(const store::ObjectInfo& object, uint64_t index) {
+    const std::string all = field_value(object.headers, kPartChecksumsHeader);
+    const std::vector<std::string_view> values = split(all, ',');
+    if (index >= values.size() || !is_header_value(values[index])) return {};
+    return {stored_checksum(object.headers).kind, std::string(values[index])};
+}
+
 // A reply without data. `*range` becomes the bytes that belong into it.
 Result<Reply> describe_object(const Request& request,
                               const store::ObjectInfo& object,
@@ -38,12 +49,17 @@ Result<Reply> describe_object(const Request& request,
     const http::Conditions conditions = read_conditions(request, "");
     const http::Validators validators = validators_of(object);
     const Verdict verdict = conditions.evaluate(validators, true);
-    if (verdict == Verdict::failed)
-        return error(Code::precondition_failed, "the object does not meet the condition");
+    if (verdict == Verdict::failed) return unmet_read_condition(request, "", verdict);
 
     Reply reply(verdict == Verdict::not_modified ? 304 : 200, "binary/octet-stream", "");
     LFS_ASSIGN(const Fields metadata, metadata_to_send(request, object.headers));
     for (const auto& [name, value] : metadata) reply.headers[name] = value;
+    // All buckets share an origin, so a page would act on the presigned URLs and stored data of the
+    // others. A browser's PDF viewer has an origin of its own, and fails in a sandbox.
+    if (reply.headers["Content-Type"] != "application/pdf")
+        reply.headers["Content-Security-Policy"] = "sandbox";
+    if (const size_t count = stored_tags(object.headers).size(); count > 0)
+        reply.headers["x-amz-tagging-count"] = std::to_string(count);
     reply.headers["ETag"] = escape_controls(validators.etag);
     reply.headers["Last-Modified"] = http::http_date(*validators.modified);
     reply.headers["Accept-Ranges"] = "bytes";
@@ -64,10 +80,17 @@ Result<Reply> describe_object(const Request& request,
         reply.headers["Content-Range"] = fmt::format(
             "bytes {}-{}/{}", part->offset, part->offset + part->length - 1, object.size);
     }
-    const Checksum checksum = stored_checksum(object.headers);
-    if (checksum.kind && !part && request.header("x-amz-checksum-mode") == "ENABLED") {
+    // Clients verify the body against it. Unlike that of the object, a part's is sent unasked.
+    const Checksum whole = stored_checksum(object.headers);
+    Checksum checksum;
+    if (request.has_parameter("partNumber") && !object.part_sizes.empty()) {
+        checksum = part_checksum(object, *request.number("partNumber", 0) - 1);
+    } else if (!part && request.header("x-amz-checksum-mode") == "ENABLED") {
+        checksum = whole;
+    }
+    if (checksum.kind) {
         reply.headers[checksum.kind->header] = checksum.value;
-        reply.headers[kChecksumTypeHeader] = checksum.type();
+        reply.headers[kChecksumTypeHeader] = whole.type();
     }
     return reply;
 }
@@ -79,11 +102,37 @@ Reply with_length_only(Reply reply, uint64_t length) {
     return reply;
 }
 
-Status read_into(store::ObjectReader& reader, ByteRange range, uint8_t* into) {
-    return read_range(reader, range, [&into](std::string_view data) {
+Status read_into(store::ObjectReader& reader, ByteRange range, bool is_last, uint8_t* into) {
+    LFS_TRY(read_range(reader, range, [&into](std::string_view data) {
         into = copy_bytes(as_view(data), into);
         return Status();
-    });
+    }));
+    return is_last ? reader.confirm() : Status();
+}
+
+Status add_object_parts(const Request& request, const store::ObjectInfo& object, XmlWriter& xml) {
+    const auto number = [&request](const char* header, uint64_t if_absent) {
+        return request.has_header(header) ? parse_unsigned(request.header(header))
+                                          : std::optional(if_absent);
+    };
+    const std::optional<uint64_t> after = number("x-amz-part-number-marker", 0);
+    const std::optional<uint64_t> limit = number("x-amz-max-parts", kPageItemsMax);
+    if (!after || !limit)
+        return error(Code::invalid_argument,
+                     "x-amz-max-parts and x-amz-part-number-marker must be numbers");
+    const uint64_t count = object.part_sizes.size(), first = std::min(*after, count);
+    const uint64_t end = first + std::min({*limit, count - first, uint64_t{kPageItemsMax}});
+    xml.open("ObjectParts").number("PartsCount", count).number("PartNumberMarker", *after);
+    xml.number("NextPartNumberMarker", end)
+        .number("MaxParts", *limit)
+        .flag("IsTruncated", end < count);
+    for (uint64_t at = first; at < end; ++at) {
+        xml.open("Part").number("PartNumber", at + 1).number("Size", object.part_sizes[at]);
+        add_checksum(xml, part_checksum(object, at));
+        xml.close();
+    }
+    xml.close();
+    return {};
 }
 
 }  // namespace
@@ -96,13 +145,14 @@ Result<Reply> get_object(Call& call) {
     if (reply.status == 304) return with_length_only(std::move(reply), range.length);
     if (range.length <= kBufferedReplyBytesMax) {
         reply.body.resize(range.length);
-        LFS_TRY(read_into(*reader, range, reinterpret_cast<uint8_t*>(reply.body.data())));
+        LFS_TRY(read_into(*reader, range, true, reinterpret_cast<uint8_t*>(reply.body.data())));
         return reply;
     }
     reply.size = range.length;
     reply.source = [reader, range](uint64_t at, MutableView into) -> size_t {
         const size_t length = std::min<uint64_t>(into.size(), range.length - at);
-        const Status status = read_into(*reader, {range.offset + at, length}, into.data());
+        const Status status = read_into(
+            *reader, {range.offset + at, length}, at + length == range.length, into.data());
         if (status.is_ok()) return length;
         LFS_LOG(warn,
                 "the download of {} was cut off: {}",
@@ -121,11 +171,29 @@ Result<Reply> head_object(Call& call) {
     return with_length_only(std::move(reply), range.length);
 }
 
-// No object has tags. The AWS CLI asks for them before a multipart copy.
-Result<Reply> get_object_tagging(Call& call) {
-    LFS_TRY(call.store.head(call.request.bucket, call.request.key));
-    XmlWriter xml("Tagging");
-    return xml_reply(xml.open("TagSet"));
+Result<Reply> get_object_attributes(Call& call) {
+    const Request& request = call.request;
+    const std::string names = request.header("x-amz-object-attributes");
+    if (names.empty()) return error(Code::invalid_argument, "x-amz-object-attributes is missing");
+    LFS_ASSIGN(const store::ObjectInfo object, call.store.head(request.bucket, request.key));
+    const Checksum checksum = stored_checksum(object.headers);
+    XmlWriter xml("GetObjectAttributesResponse");
+    std::set<std::string_view> wanted;
+    for (const std::string_view name : split(names, ',')) wanted.insert(trim(name));
+    if (wanted.erase("ETag") != 0) xml.text("ETag", object.etag);
+    if (wanted.erase("Checksum") != 0 && checksum.kind) {
+        add_checksum(xml.open("Checksum"), checksum);
+        xml.text("ChecksumType", checksum.type()).close();
+    }
+    if (wanted.erase("ObjectParts") != 0 && !object.part_sizes.empty())
+        LFS_TRY(add_object_parts(request, object, xml));
+    if (wanted.erase("StorageClass") != 0) xml.text("StorageClass", "STANDARD");
+    if (wanted.erase("ObjectSize") != 0) xml.number("ObjectSize", object.size);
+    if (!wanted.empty())
+        return error(Code::invalid_argument, "unknown attribute " + excerpt(*wanted.begin()));
+    Reply reply = xml_reply(xml);
+    reply.headers["Last-Modified"] = http::http_date(object.modified_ns / kSecond);
+    return reply;
 }
 
 }  // namespace lumeofs::s3

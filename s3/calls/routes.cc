@@ -13,8 +13,13 @@ namespace {
 
 // The first match counts.
 constexpr Route kRoutes[] = {
-    {"ListBuckets", "GET /", "", "max-buckets continuation-token prefix", "", list_buckets},
-    {"CreateBucket", "PUT /bucket", "", "", "", create_bucket},
+    {"ListBuckets",
+     "GET /",
+     "",
+     "max-buckets continuation-token prefix bucket-region",
+     "",
+     list_buckets},
+    {"CreateBucket", "PUT /bucket", "", "", "x-amz-acl", create_bucket},
     {"HeadBucket", "HEAD /bucket", "", "", "", head_bucket},
     {"DeleteBucket", "DELETE /bucket", "", "", "", delete_bucket},
     {"GetBucketLocation", "GET /bucket", "location", "", "", get_bucket_location},
@@ -44,7 +49,12 @@ constexpr Route kRoutes[] = {
      "",
      list_objects},
     {"DeleteObjects", "POST /bucket", "delete", "", "", delete_objects},
-    {"CreateMultipartUpload", "POST /bucket/key", "uploads", "", "", create_multipart_upload},
+    {"CreateMultipartUpload",
+     "POST /bucket/key",
+     "uploads",
+     "",
+     "x-amz-acl x-amz-tagging",
+     create_multipart_upload},
     {"UploadPart", "PUT /bucket/key", "uploadId", "partNumber", "", upload_part, open_part},
     {"UploadPartCopy",
      "COPY /bucket/key",
@@ -61,17 +71,43 @@ constexpr Route kRoutes[] = {
      complete_multipart_upload},
     {"AbortMultipartUpload", "DELETE /bucket/key", "uploadId", "", "", abort_multipart_upload},
     {"GetObjectTagging", "GET /bucket/key", "tagging", "versionId", "", get_object_tagging},
+    {"PutObjectTagging", "PUT /bucket/key", "tagging", "versionId", "", put_object_tagging},
+    {"DeleteObjectTagging",
+     "DELETE /bucket/key",
+     "tagging",
+     "versionId",
+     "",
+     delete_object_tagging},
+    {"GetObjectAttributes",
+     "GET /bucket/key",
+     "attributes",
+     "versionId",
+     "x-amz-object-attributes x-amz-max-parts x-amz-part-number-marker",
+     get_object_attributes},
     {"GetObject", "GET /bucket/key", "", "versionId partNumber response-*", "", get_object},
     {"HeadObject", "HEAD /bucket/key", "", "versionId partNumber response-*", "", head_object},
-    {"PutObject", "PUT /bucket/key", "", "", "if-match if-none-match", put_object, open_object},
+    {"PutObject",
+     "PUT /bucket/key",
+     "",
+     "",
+     "if-match if-none-match x-amz-acl x-amz-tagging",
+     put_object,
+     open_object},
     {"CopyObject",
      "COPY /bucket/key",
      "",
      "",
-     "if-match if-none-match x-amz-copy-source x-amz-copy-source-if-*",
+     "if-match if-none-match x-amz-acl x-amz-tagging x-amz-copy-source x-amz-copy-source-if-*",
      copy_object},
     {"DeleteObject", "DELETE /bucket/key", "", "versionId", "if-match", delete_object},
 };
+constexpr Route kFormRoute = {"PostObject",
+                              "POST /bucket",
+                              "",
+                              "",
+                              "x-amz-acl x-amz-tagging",
+                              post_object,
+                              open_posted_object};
 
 constexpr std::string_view kCommonHeaders =
     "x-amz-date x-amz-content-sha256 x-amz-decoded-content-length x-amz-trailer x-amz-meta-* "
@@ -80,10 +116,15 @@ constexpr std::string_view kCommonHeaders =
     "x-amz-api-version x-amz-request-payer x-amz-optional-object-attributes "
     "x-amz-bypass-governance-retention";
 
-// Clients send these unasked, and they request nothing but the default.
+// These ask only for what the gateway does anyway. No object has annotations or a lock.
 constexpr std::string_view kDefaultValues =
     "x-amz-acl=private x-amz-acl=bucket-owner-full-control x-amz-acl= x-amz-storage-class=standard "
-    "x-amz-bucket-object-lock-enabled=false x-amz-tagging= x-amz-security-token=";
+    "x-amz-storage-class= x-amz-tagging= x-amz-security-token= x-amz-bucket-namespace=global "
+    "x-amz-object-annotation-directive=copy x-amz-object-annotation-directive=exclude "
+    "x-amz-object-ownership=objectwriter x-amz-object-ownership=bucketownerpreferred "
+    "x-amz-object-ownership=bucketownerenforced x-amz-bucket-object-lock-enabled=false "
+    "x-amz-object-lock-legal-hold=off x-amz-object-lock-event-hold=off "
+    "x-amz-server-side-encryption-bucket-key-enabled=false";
 
 bool is_listed(std::string_view patterns, std::string_view name) {
     return std::ranges::any_of(split(patterns, ' '), [name](std::string_view pattern) {
@@ -92,6 +133,9 @@ bool is_listed(std::string_view patterns, std::string_view name) {
 }
 
 Status check_supported(const Request& request, const Route& route) {
+    if (request.has_parameter("cors"))
+        return error(Code::not_implemented,
+                     "CORS is set for all buckets: lumeofs-s3 --cors-origin");
     for (const auto& [name, value] : request.query) {
         // S3 ignores the parameters x-*, which SDKs and users add for their logs.
         if (name != route.selector && !name.starts_with("x-") && !is_listed(route.parameters, name))
@@ -131,6 +175,23 @@ Result<const Route*> find_route(const Request& request) {
     }
     return error(Code::not_implemented,
                  "this " + excerpt(request.method) + " request is not supported");
+}
+
+Result<const Route*> form_route(const Request& request) {
+    LFS_TRY(check_supported(request, kFormRoute));
+    return &kFormRoute;
+}
+
+Result<store::Visibility> visibility_of(const Request& request) {
+    const std::string acl = lower_case(request.header("x-amz-acl"));
+    if (acl == "private") return store::Visibility::owner_only;
+    if (acl == "public-read" && !request.key.empty()) return store::Visibility::everybody;
+    if (acl.empty() || acl == "bucket-owner-full-control" || acl == "bucket-owner-read")
+        return store::Visibility::inherited;
+    return error(Code::not_implemented,
+                 "the ACL " + excerpt(acl) +
+                     " is not supported here; an administrator publishes "
+                     "a bucket with `lumeofs token create --public`");
 }
 
 }  // namespace lumeofs::s3

@@ -17,10 +17,12 @@ Handler list_buckets, create_bucket, head_bucket, delete_bucket, get_bucket_loca
 // listings.cc
 Handler list_objects, list_objects_v2, list_object_versions, list_multipart_uploads;
 // reads.cc
-Handler get_object, head_object, get_object_tagging;
+Handler get_object, head_object, get_object_attributes;
+// tagging.cc
+Handler get_object_tagging, put_object_tagging, delete_object_tagging;
 // writes.cc
-OpenWriter open_object;
-Handler put_object, copy_object, delete_object, delete_objects;
+OpenWriter open_object, open_posted_object;
+Handler put_object, post_object, copy_object, delete_object, delete_objects;
 // multipart.cc
 OpenWriter open_part;
 Handler create_multipart_upload, upload_part, upload_part_copy, list_parts,
@@ -40,5 +42,7 @@ struct Route {
 };
 
 Result<const Route*> find_route(const Request& request);
+Result<const Route*> form_route(const Request& request);  // for the request of admit_form()
+Result<store::Visibility> visibility_of(const Request& request);
 
 }  // namespace lumeofs::s3

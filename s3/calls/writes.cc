@@ -26,22 +26,35 @@ Result<Checksum> checksum_of_copy(const Request& request, store::ObjectReader& s
     return Checksum{kind, to_base64(digest.finish())};
 }
 
-Result<Fields> metadata_of_copy(const Request& request, const store::ObjectInfo& source) {
-    const std::string directive = request.header("x-amz-metadata-directive");
-    if (directive == "REPLACE") return metadata_to_store(request);
-    if (!directive.empty() && directive != "COPY")
-        return error(Code::invalid_argument, "x-amz-metadata-directive must be COPY or REPLACE");
+Result<bool> replaces(const Request& request, const std::string& directive) {
+    const std::string value = request.header(directive);
+    if (value.empty() || value == "COPY" || value == "REPLACE") return value == "REPLACE";
+    return error(Code::invalid_argument, directive + " must be COPY or REPLACE");
+}
+
+Result<Fields> headers_of_copy(const Request& request, const store::ObjectInfo& source) {
+    LFS_ASSIGN(const bool has_metadata, replaces(request, "x-amz-metadata-directive"));
+    LFS_ASSIGN(const bool has_tags, replaces(request, "x-amz-tagging-directive"));
     LFS_ASSIGN(const ObjectName name, parse_copy_source(request.header("x-amz-copy-source")));
-    if (name.bucket == request.bucket && name.key == request.key &&
+    if (name.bucket == request.bucket && name.key == request.key && !has_metadata && !has_tags &&
         !request.has_header(kChecksumAlgorithmHeader))
         return error(Code::invalid_request, "a copy onto itself must replace the metadata");
     Fields headers = source.headers;
-    std::erase_if(headers,
-                  [](const auto& field) { return field.first.starts_with("x-amz-checksum-"); });
+    if (has_metadata) {
+        LFS_ASSIGN(headers, metadata_to_store(request));
+    }
+    std::erase_if(headers, [](const auto& field) {
+        return field.first.starts_with("x-amz-checksum-") || field.first == store::kTagsHeader;
+    });
+    Tags tags = stored_tags(source.headers);
+    if (has_tags) {
+        LFS_ASSIGN(tags, parse_tag_header(request.header(store::kTagsHeader)));
+    }
+    if (!tags.empty()) headers.emplace_back(store::kTagsHeader, tag_header(tags));
     return headers;
 }
 
-Status delete_listed(const Call& call, const XmlElement& object) {
+Result<store::Removal> listed_removal(const XmlElement& object) {
     store::Condition condition;
     for (const XmlElement& field : object.children) {
         if (field.name == "ETag") {
@@ -56,14 +69,14 @@ Status delete_listed(const Call& call, const XmlElement& object) {
                          "write it as &#13;");
         }
     }
-    return call.store.remove(call.request.bucket, object.text_of("Key"), condition);
+    return store::Removal{object.text_of("Key"), condition};
 }
 
 }  // namespace
 
 Status open_object(Call& call) {
     const Request& request = call.request;
-    LFS_TRY(metadata_to_store(request));
+    LFS_TRY(headers_to_store(request));
     LFS_ASSIGN(const store::Condition condition, write_condition(request));
     LFS_ASSIGN(call.writer,
                call.store.put(request.bucket, request.key, call.body.size(), condition));
@@ -71,15 +84,50 @@ Status open_object(Call& call) {
 }
 
 Result<Reply> put_object(Call& call) {
-    LFS_ASSIGN(Fields metadata, metadata_to_store(call.request));
+    LFS_ASSIGN(Fields metadata, headers_to_store(call.request));
     return commit_body(call, std::move(metadata));
+}
+
+Status open_posted_object(Call& call) {
+    const Request& request = call.request;
+    LFS_TRY(headers_to_store(request));
+    LFS_ASSIGN(call.writer, call.store.put_at_most(request.bucket, request.key, call.body.size()));
+    return {};
+}
+
+Result<Reply> post_object(Call& call) {
+    const Request& request = call.request;
+    LFS_ASSIGN(Reply reply, put_object(call));
+    const std::string etag = reply.headers["ETag"],
+                      status = request.header("success_action_status");
+    std::string target = request.header("success_action_redirect");
+    if (target.empty()) target = request.header("redirect");
+    reply.status = status == "200" ? 200 : status == "201" ? 201 : 204;
+    reply.headers["Location"] = object_url(call);
+    if (target.starts_with("http://") || target.starts_with("https://")) {
+        const size_t end = std::min(target.find('#'), target.size());
+        reply.status = 303;
+        reply.headers["Location"] =
+            target.insert(end,
+                          fmt::format("{}bucket={}&key={}&etag={}",
+                                      target.find('?') < end ? '&' : '?',
+                                      request.bucket,
+                                      uri_encode(request.key, UriPart::query),
+                                      uri_encode(etag, UriPart::query)));
+    } else if (reply.status == 201) {
+        XmlWriter xml("PostResponse");
+        xml.text("Location", object_url(call)).text("Bucket", request.bucket);
+        reply.body = xml.optional_text("Key", request.key).text("ETag", etag).finish();
+        reply.headers["Content-Type"] = "application/xml";
+    }
+    return reply;
 }
 
 Result<Reply> copy_object(Call& call) {
     const Request& request = call.request;
     LFS_ASSIGN(const store::Condition condition, write_condition(request));
     LFS_ASSIGN(const auto source, open_copy_source(call));
-    LFS_ASSIGN(Fields headers, metadata_of_copy(request, source->info()));
+    LFS_ASSIGN(Fields headers, headers_of_copy(request, source->info()));
     call.accept();
     LFS_ASSIGN(const Checksum checksum, checksum_of_copy(request, *source));
     if (checksum.kind) headers.emplace_back(checksum.kind->header, checksum.value);
@@ -113,11 +161,18 @@ Result<Reply> delete_objects(Call& call) {
     LFS_TRY(call.store.find_bucket(call.request.bucket));
     call.accept();  // from here on, errors belong to single keys
 
-    XmlWriter xml("DeleteResult");
-    Status status;
+    std::vector<store::Removal> removals;
+    std::vector<Status> refusals;
     for (const XmlElement& object : objects) {
-        // During an outage, each further key would wait for its own timeout.
-        if (status.code() != Errc::timedout) status = delete_listed(call, object);
+        Result<store::Removal> removal = listed_removal(object);
+        refusals.push_back(removal.status());
+        if (removal) removals.push_back(std::move(*removal));
+    }
+    const std::vector<Status> results = call.store.remove_all(call.request.bucket, removals);
+    XmlWriter xml("DeleteResult");
+    for (size_t at = 0, done = 0; at < objects.size(); ++at) {
+        const XmlElement& object = objects[at];
+        const Status& status = refusals[at].is_ok() ? results[done++] : refusals[at];
         if (status.is_ok() && is_quiet) continue;
         xml.open(status.is_ok() ? "Deleted" : "Error").text("Key", object.text_of("Key"));
         if (object.find("VersionId")) xml.text("VersionId", object.text_of("VersionId"));

@@ -7,13 +7,16 @@
 
 #include "common/auth/key_file.h"
 #include "common/base/log.h"
+#include "s3/store/names.h"
 
 namespace lumeofs::s3 {
 namespace {
 
 constexpr size_t kAccessKeyIdMax = 32;
-constexpr size_t kKeyConnectionsMax = 64;
+constexpr const char* kPublicKeyPrefix = "public.";  // and a bucket, instead of a key's ID
+constexpr size_t kKeyConnectionsMax = 1'024;
 constexpr uint64_t kIdleRoundsMax = 60;
+constexpr uint64_t kRoundsPerFullCheck = 12;
 
 Status unknown_access_key() {
     return Status(Errc::acces, "the access key does not exist or is no longer valid");
@@ -21,7 +24,11 @@ Status unknown_access_key() {
 
 Result<AccessKey> access_key_in(const Json& item) {
     LFS_ASSIGN(const auth::Token token, auth::parse_token(item["key"].text()));
-    return AccessKey{token.id, item["name"].text(), item["secret_access_key"].text(), token};
+    return AccessKey{token.id,
+                     item["name"].text(),
+                     item["secret_access_key"].text(),
+                     token,
+                     item["bucket"].text()};
 }
 
 }  // namespace
@@ -88,7 +95,15 @@ Result<AccessKey> AccessKeys::find(std::string_view access_key_id) {
     if (access_key_id.empty() || access_key_id.size() > kAccessKeyIdMax ||
         !std::ranges::all_of(access_key_id, is_plain))
         return unknown_access_key();
-    const std::string id(access_key_id);
+    return cached_or_fetched(std::string(access_key_id));
+}
+
+Result<AccessKey> AccessKeys::find_public(const std::string& bucket) {
+    if (options_.key_file.empty() || !store::is_bucket_name(bucket)) return unknown_access_key();
+    return cached_or_fetched(kPublicKeyPrefix + bucket);
+}
+
+Result<AccessKey> AccessKeys::cached_or_fetched(const std::string& id) {
     std::optional<AccessKey> key = cached(id);
     const auto look_up = [&]() -> Status {
         key = cached(id);
@@ -142,14 +157,14 @@ std::shared_ptr<AccessKeys::Connection> AccessKeys::connection_of(const AccessKe
     return connection;
 }
 
-Result<std::shared_ptr<client::RemoteFs>> AccessKeys::connect(const AccessKey& key) {
+Result<store::Connection> AccessKeys::connect(const AccessKey& key) {
     const std::shared_ptr<Connection> connection = connection_of(key);
     const auto start = [&]() -> Status {
         if (connection->fs) return {};
-        auto fs = std::make_shared<client::RemoteFs>(key.token);
+        auto fs = std::make_shared<store::Session>(key.token, key.bucket);
         if (key.token) fs->act_as(0, 0);  // the export maps root to the key's user
         fs->renew_key_in_memory();
-        LFS_TRY(fs->connect(options_.client));
+        LFS_TRY(fs->start(options_.client));
         connection->fs = std::move(fs);
         return {};
     };
@@ -168,12 +183,20 @@ Status AccessKeys::renew_own_key(const auth::Token& renewed) {
     return {};
 }
 
-void AccessKeys::check_cached_keys() {
+// A secret of the current generation cannot have been retired, so it is checked less often.
+void AccessKeys::check_cached_keys(uint16_t generation) {
+    const bool checks_all = ++rounds_ % kRoundsPerFullCheck == 0;
+    const std::string current = "G" + std::to_string(generation);
+    const auto is_due = [&](const std::string& id) {
+        return checks_all || id.starts_with(kPublicKeyPrefix) || !id.ends_with(current);
+    };
     std::vector<std::string> used;
     {
         const std::lock_guard lock(mutex_);
-        std::erase_if(keys_, [](const auto& one) { return !one.second.was_used; });
+        std::erase_if(keys_,
+                      [&](const auto& one) { return is_due(one.first) && !one.second.was_used; });
         for (auto& [id, entry] : keys_) {
+            if (!is_due(id)) continue;
             entry.was_used = false;
             used.push_back(id);
         }
@@ -206,7 +229,7 @@ void AccessKeys::maintain() {
     if (answer.is_ok()) {
         const Result<auth::Token> renewed = auth::parse_token(answer.json["key"].text());
         status = renewed ? renew_own_key(*renewed) : renewed.status();
-        check_cached_keys();
+        check_cached_keys(renewed ? renewed->generation : uint16_t{0});
     } else if (answer.status != 503) {  // the gateway's own key is refused
         const std::lock_guard lock(mutex_);
         keys_.clear();

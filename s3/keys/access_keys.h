@@ -11,8 +11,8 @@
 #include <memory>
 #include <mutex>
 
-#include "client/remote/remote_fs.h"
 #include "common/admin/admin_client.h"
+#include "s3/store/session.h"
 
 namespace lumeofs::s3 {
 
@@ -20,6 +20,7 @@ struct AccessKey {
     uint64_t id = 0;
     std::string name, secret;
     std::optional<auth::Token> token = {};  // none in a cluster without authentication
+    std::string bucket = {};                // "": all of its export
 };
 
 class AccessKeys {
@@ -36,9 +37,10 @@ public:
 
     // Errc::acces: there is no such key. Errc::unavailable: the cluster does not tell.
     Result<AccessKey> find(std::string_view access_key_id);
-    Result<std::vector<AccessKey>> all();  // that are valid and may write
+    Result<AccessKey> find_public(const std::string& bucket);  // that serves its unsigned reads
+    Result<std::vector<AccessKey>> all();                      // that are valid and may write
     // Call it only for a request with a valid signature. Errc::acces: the cluster refuses the key.
-    Result<std::shared_ptr<client::RemoteFs>> connect(const AccessKey& key);
+    Result<store::Connection> connect(const AccessKey& key);
     // Call it every few seconds, from one thread. It renews the key file, checks the cached keys
     // and closes idle connections.
     void maintain();
@@ -62,21 +64,23 @@ private:
     };
     struct Connection {
         Turns turns;  // guards `fs`
-        std::shared_ptr<client::RemoteFs> fs;
+        store::Connection fs;
         uint16_t generation = 0;
         uint64_t last_use = 0, idle_rounds = 0;
     };
 
     std::optional<AccessKey> cached(const std::string& access_key_id);
+    Result<AccessKey> cached_or_fetched(const std::string& id);
     Result<AccessKey> fetch(const std::string& access_key_id);
     std::shared_ptr<Connection> connection_of(const AccessKey& key);
     Status renew_own_key(const auth::Token& renewed);
-    void check_cached_keys();
+    void check_cached_keys(uint16_t generation);
     void close_idle_connections();
 
     const Options options_;
-    std::optional<auth::Token> own_;  // only for maintain(), as is trouble_
-    std::string trouble_;             // as it was logged
+    std::optional<auth::Token> own_;  // only for maintain(), as are the next two
+    uint64_t rounds_ = 0;
+    std::string trouble_;  // as it was logged
     Turns lookups_;
     std::mutex mutex_;  // guards the rest; never held while waiting for the cluster
     std::shared_ptr<AdminClient> admin_;

@@ -26,16 +26,31 @@ Result<Body> Body::open(const Request& request,
                         const Signer& signer,
                         const Checksum& expected) {
     Body body;
-    LFS_TRY(body.require_checksum(expected.kind));
-    if (expected.kind) body.expected_checksum_ = expected.value;
+    LFS_TRY(body.expect(request, expected));
     LFS_TRY(body.set_encoding(request, payload, signer));
     LFS_TRY(body.set_size(request));
-    if (request.has_header("content-md5")) {
-        body.expected_md5_ = from_base64(request.header("content-md5"));
-        if (!body.expected_md5_ || body.expected_md5_->size() != 16)
-            return error(Code::invalid_digest, "Content-MD5 must be 16 bytes in Base64");
-    }
     return body;
+}
+
+Result<Body> Body::of_form(const Request& request, SizeRange sizes) {
+    Body body;
+    LFS_ASSIGN(const Checksum expected, checksum_in(request.headers));
+    LFS_ASSIGN(const ChecksumKind* kind,
+               find_checksum_kind(request.header(kChecksumAlgorithmHeader)));
+    LFS_TRY(body.expect(request, expected));
+    LFS_TRY(body.require_checksum(kind));
+    body.least_size_ = sizes.least;
+    body.size_ = sizes.most;
+    return body;
+}
+
+Status Body::expect(const Request& request, const Checksum& checksum) {
+    LFS_TRY(require_checksum(checksum.kind));
+    if (checksum.kind) expected_checksum_ = checksum.value;
+    if (!request.has_header("content-md5")) return {};
+    expected_md5_ = from_base64(request.header("content-md5"));
+    if (expected_md5_ && expected_md5_->size() == 16) return {};
+    return error(Code::invalid_digest, "Content-MD5 must be 16 bytes in Base64");
 }
 
 Status Body::set_encoding(const Request& request,
@@ -91,6 +106,9 @@ Status Body::require_checksum(const ChecksumKind* kind) {
 
 Status Body::add(std::string_view input, const Sink& sink) {
     const auto accept = [this, &sink](std::string_view data) {
+        if (data.size() > size_ - received_ && least_size_)
+            return error(Code::entity_too_large,
+                         fmt::format("the file may have at most {} bytes", size_));
         if (data.size() > size_ - received_)
             return error(Code::invalid_request, "the body is longer than announced");
         received_ += data.size();
@@ -107,10 +125,13 @@ void Body::hash(std::string_view data) {
 }
 
 Result<ContentSums> Body::finish() {
-    if (received_ != size_)
+    if (least_size_ && received_ < *least_size_)
+        return error(Code::entity_too_small,
+                     fmt::format("the file must have at least {} bytes", *least_size_));
+    if (!least_size_ && received_ != size_)
         return error(Code::incomplete_body,
                      fmt::format("received {} of {} bytes", received_, size_));
-    LFS_ASSERT(hashed_ == size_);
+    LFS_ASSERT(hashed_ == received_);
     if (chunks_) {
         LFS_ASSIGN(std::string trailer, chunks_->finish());
         if (has_trailer_) expected_checksum_ = std::move(trailer);

@@ -17,6 +17,10 @@ struct ContentSums {
     Checksum checksum;
 };
 
+struct SizeRange {
+    uint64_t least = 0, most = 0;
+};
+
 class ContentHasher {
 public:
     explicit ContentHasher(const ChecksumKind* kind);  // null: only the ETag
@@ -38,7 +42,10 @@ public:
                              const Signer& signer,
                              const Checksum& expected);
 
-    uint64_t size() const { return size_; }  // after decoding
+    // The file of a form. `request` has the form's fields as its headers.
+    static Result<Body> of_form(const Request& request, SizeRange sizes);
+
+    uint64_t size() const { return size_; }  // after decoding; of a form, the most
     // Before add(): computes this checksum even if the client sends none. `kind` may be null.
     Status require_checksum(const ChecksumKind* kind);
     Status add(std::string_view input, const Sink& sink);
@@ -51,8 +58,10 @@ private:
     Body() = default;
     Status set_encoding(const Request& request, const std::string& payload, const Signer& signer);
     Status set_size(const Request& request);
+    Status expect(const Request& request, const Checksum& checksum);
 
     uint64_t size_ = 0, received_ = 0, hashed_ = 0;
+    std::optional<uint64_t> least_size_;  // of a form
     bool is_hashing_deferred_ = false;
     std::optional<ChunkedDecoder> chunks_;
     bool has_trailer_ = false;

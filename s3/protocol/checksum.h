@@ -23,9 +23,13 @@ inline constexpr ChecksumKind kChecksumKinds[] = {
     {Algorithm::crc64nvme, "CRC64NVME", "x-amz-checksum-crc64nvme", "ChecksumCRC64NVME"},
     {Algorithm::sha1, "SHA1", "x-amz-checksum-sha1", "ChecksumSHA1"},
     {Algorithm::sha256, "SHA256", "x-amz-checksum-sha256", "ChecksumSHA256"},
+    {Algorithm::sha512, "SHA512", "x-amz-checksum-sha512", "ChecksumSHA512"},
+    {Algorithm::md5, "MD5", "x-amz-checksum-md5", "ChecksumMD5"},
 };
 inline constexpr const char* kChecksumAlgorithmHeader = "x-amz-checksum-algorithm";
 inline constexpr const char* kChecksumTypeHeader = "x-amz-checksum-type";
+// Only stored: the checksums of the parts of an object, separated by commas.
+inline constexpr const char* kPartChecksumsHeader = "x-amz-checksum-parts";
 inline constexpr const char* kFullObject = "FULL_OBJECT";
 inline constexpr const char* kComposite = "COMPOSITE";
 

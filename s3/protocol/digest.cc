@@ -81,7 +81,8 @@ uint64_t crc_value(std::string_view bytes) {
 const EVP_MD* hash_function(Algorithm algorithm) {
     static const EVP_MD* const functions[] = {EVP_MD_fetch(nullptr, "MD5", "-fips"),
                                               EVP_MD_fetch(nullptr, "SHA1", nullptr),
-                                              EVP_MD_fetch(nullptr, "SHA256", nullptr)};
+                                              EVP_MD_fetch(nullptr, "SHA256", nullptr),
+                                              EVP_MD_fetch(nullptr, "SHA512", nullptr)};
     return functions[static_cast<size_t>(algorithm)];
 }
 
@@ -124,10 +125,10 @@ std::string digest_of(Algorithm algorithm, std::string_view bytes) {
     return digest.finish();
 }
 
-std::string hmac_sha256(std::string_view key, std::string_view message) {
+std::string hmac(Algorithm hash, std::string_view key, std::string_view message) {
     uint8_t digest[EVP_MAX_MD_SIZE];
     unsigned size = 0;
-    const uint8_t* result = HMAC(hash_function(Algorithm::sha256),
+    const uint8_t* result = HMAC(hash_function(hash),
                                  key.data(),
                                  static_cast<int>(key.size()),
                                  as_view(message).data(),

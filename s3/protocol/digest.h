@@ -12,7 +12,7 @@ struct evp_md_ctx_st;
 
 namespace lumeofs::s3 {
 
-enum class Algorithm : uint8_t { md5, sha1, sha256, crc32, crc32c, crc64nvme };
+enum class Algorithm : uint8_t { md5, sha1, sha256, sha512, crc32, crc32c, crc64nvme };
 
 class Digest {
 public:
@@ -27,7 +27,7 @@ private:
 };
 
 std::string digest_of(Algorithm algorithm, std::string_view bytes);
-std::string hmac_sha256(std::string_view key, std::string_view message);
+std::string hmac(Algorithm hash, std::string_view key, std::string_view message);
 bool equal_in_constant_time(std::string_view left, std::string_view right);
 
 bool is_crc(Algorithm algorithm);

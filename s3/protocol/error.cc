@@ -28,12 +28,17 @@ ErrorKind kind_of(Code code) {
         case Code::invalid_object_name: return {"InvalidObjectName", 400};
         case Code::invalid_part: return {"InvalidPart", 400};
         case Code::invalid_part_order: return {"InvalidPartOrder", 400};
+        case Code::invalid_policy_document: return {"InvalidPolicyDocument", 400};
         case Code::invalid_range: return {"InvalidRange", 416};
         case Code::invalid_request: return {"InvalidRequest", 400};
+        case Code::invalid_tag: return {"InvalidTag", 400};
         case Code::invalid_uri: return {"InvalidURI", 400};
         case Code::key_too_long: return {"KeyTooLongError", 400};
+        case Code::malformed_post_request: return {"MalformedPOSTRequest", 400};
         case Code::malformed_xml: return {"MalformedXML", 400};
         case Code::max_message_length_exceeded: return {"MaxMessageLengthExceeded", 400};
+        case Code::max_post_pre_data_length_exceeded:
+            return {"MaxPostPreDataLengthExceededError", 400};
         case Code::metadata_too_large: return {"MetadataTooLarge", 400};
         case Code::missing_content_length: return {"MissingContentLength", 411};
         case Code::no_such_bucket: return {"NoSuchBucket", 404};

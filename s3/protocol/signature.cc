@@ -4,9 +4,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 
 #include "common/base/text.h"
-#include "s3/protocol/digest.h"
+#include "s3/protocol/checksum.h"
 #include "s3/protocol/encoding.h"
 #include "s3/protocol/limits.h"
 
@@ -21,6 +22,36 @@ constexpr std::string_view kSignatureParameters[] = {"X-Amz-Algorithm",
                                                      "X-Amz-Expires",
                                                      "X-Amz-SignedHeaders",
                                                      "X-Amz-Signature"};
+constexpr std::string_view kVersion2Parameters[] = {"AWSAccessKeyId", "Expires", "Signature"};
+// Version 2 covers only these parameters and response-*. They include all that select a call which
+// writes, so that a URL cannot be turned into another one.
+constexpr std::string_view kSubresources =
+    "accelerate acl analytics cors delete inventory lifecycle location logging metrics "
+    "notification "
+    "object-lock partNumber policy replication requestPayment restore select select-type tagging "
+    "torrent uploadId uploads versionId versioning versions website";
+
+bool has_version_2(const Request& request) {
+    return request.has_parameter("AWSAccessKeyId") && !request.has_header("authorization") &&
+           !request.has_parameter("X-Amz-Algorithm");
+}
+
+Status wrong_signature() {
+    return error(Code::signature_does_not_match,
+                 "the signature is wrong: check the secret key, and that no proxy changes the "
+                 "Host header or the path");
+}
+
+bool matches_version_2(const Signature& signature, std::string_view secret, std::string_view text) {
+    return equal_in_constant_time(to_base64(hmac(Algorithm::sha1, secret, text)), signature.value);
+}
+
+// The SDK for JavaScript signs the checksum of an empty body into each URL for an upload.
+bool is_checksum_of_nothing(std::string_view header, std::string_view value) {
+    return std::ranges::any_of(kChecksumKinds, [&](const ChecksumKind& kind) {
+        return header == kind.header && value == to_base64(digest_of(kind.algorithm, ""));
+    });
+}
 
 std::string sha256_hex(std::string_view bytes) {
     return to_hex(digest_of(Algorithm::sha256, bytes));
@@ -139,16 +170,67 @@ std::string canonical_headers(const Request& request, const Signature& signature
     return text;
 }
 
+Result<Signature> version_2_in_query(const Request& request, int64_t now) {
+    Signature signature;
+    signature.is_version_2 = true;
+    signature.access_key = request.parameter("AWSAccessKeyId");
+    signature.time = request.parameter("Expires");
+    signature.value = request.parameter("Signature");
+    signature.payload = request.header(kPayloadHeader);
+    if (signature.payload.empty()) signature.payload = request.parameter(kPayloadHeader);
+    if (signature.payload.empty()) signature.payload = kUnsignedPayload;
+    const std::optional<uint64_t> expires = parse_unsigned(signature.time);
+    if (!expires || signature.value.empty())
+        return error(Code::access_denied, "the URL needs a Signature, and Expires in seconds");
+    if (*expires <= static_cast<uint64_t>(now))
+        return error(Code::access_denied, "the URL has expired");
+    return signature;
+}
+
+// Clients may move the signed headers into the query.
+Status verify_version_2(const Request& request,
+                        const Signature& signature,
+                        std::string_view secret) {
+    std::map<std::string, std::string> headers(request.headers.begin(), request.headers.end());
+    std::map<std::string, std::string> subresources;
+    for (const auto& [name, value] : request.query) {
+        headers.emplace(lower_case(name), value);
+        if (name.starts_with("response-") || is_subresource(name))
+            subresources.emplace(name, value);
+    }
+    std::string head = fmt::format("{}\n{}\n{}\n{}\n",
+                                   request.method,
+                                   headers["content-md5"],
+                                   headers["content-type"],
+                                   signature.time);
+    for (const auto& [name, value] : headers) {
+        if (name.starts_with("x-amz-")) head += fmt::format("{}:{}\n", name, value);
+    }
+    std::string query;
+    for (const auto& [name, value] : subresources) {
+        query.append(query.empty() ? "?" : "&").append(name);
+        if (!value.empty()) query.append("=").append(value);
+    }
+    const auto signs = [&](const std::string& path) {
+        return matches_version_2(signature, secret, head + uri_encode(path, UriPart::path) + query);
+    };
+    const std::string bucket = "/" + request.bucket;
+    const bool is_right = (!request.bucket.empty() && signs(bucket + "/" + request.key)) ||
+                          (request.key.empty() && signs(bucket));
+    return is_right ? Status() : wrong_signature();
+}
+
 }  // namespace
 
 Signer::Signer(const Signature& signature, std::string_view secret)
     : key_("AWS4" + std::string(secret)), time_and_scope_(signature.time + "\n" + signature.scope) {
-    for (const std::string_view part : split(signature.scope, '/')) key_ = hmac_sha256(key_, part);
+    for (const std::string_view part : split(signature.scope, '/'))
+        key_ = hmac(Algorithm::sha256, key_, part);
 }
 
 const std::string& Signer::sign(std::string_view kind, std::string_view subject) {
     const std::string text = fmt::format("{}{}\n{}\n{}", kScheme, kind, time_and_scope_, subject);
-    return previous_ = to_hex(hmac_sha256(key_, text));
+    return previous_ = to_hex(hmac(Algorithm::sha256, key_, text));
 }
 
 const std::string& Signer::sign_request(std::string_view canonical_request) {
@@ -163,6 +245,14 @@ const std::string& Signer::sign_trailer(std::string_view trailer) {
     return sign("-TRAILER", previous_ + "\n" + sha256_hex(trailer));
 }
 
+std::string Signer::sign_policy(std::string_view policy) const {
+    return to_hex(hmac(Algorithm::sha256, key_, policy));
+}
+
+bool is_subresource(std::string_view parameter) {
+    return std::ranges::count(split(kSubresources, ' '), parameter) != 0;
+}
+
 bool is_signed(const Request& request) {
     return !request.header("authorization").empty() || request.has_parameter("X-Amz-Algorithm") ||
            request.has_parameter("AWSAccessKeyId");
@@ -170,6 +260,7 @@ bool is_signed(const Request& request) {
 
 Result<Signature> parse_signature(const Request& request, int64_t now_seconds) {
     if (!is_signed(request)) return error(Code::access_denied, "the request is not signed");
+    if (has_version_2(request)) return version_2_in_query(request, now_seconds);
     const bool is_in_header = request.has_header("authorization");
     if (is_in_header && request.has_parameter("X-Amz-Algorithm"))
         return error(Code::invalid_argument, "a presigned URL takes no Authorization header");
@@ -182,6 +273,10 @@ Result<Signature> parse_signature(const Request& request, int64_t now_seconds) {
 Result<Signer> verify_signature(const Request& request,
                                 const Signature& signature,
                                 std::string_view secret) {
+    if (signature.is_version_2) {
+        LFS_TRY(verify_version_2(request, signature, secret));
+        return Signer(signature, secret);
+    }
     const std::string canonical = fmt::format("{}\n{}\n{}\n{}\n{}\n{}",
                                               request.method,
                                               uri_encode(request.path, UriPart::path),
@@ -191,16 +286,21 @@ Result<Signer> verify_signature(const Request& request,
                                               signature.payload);
     Signer signer(signature, secret);
     if (equal_in_constant_time(signer.sign_request(canonical), signature.value)) return signer;
-    return error(Code::signature_does_not_match,
-                 "the signature is wrong: check the secret key, and that no proxy changes the "
-                 "Host header or the path");
+    return wrong_signature();
 }
 
 Status move_parameters_to_headers(Request* request) {
+    const bool is_version_2 = has_version_2(*request);
     for (auto& [name, value] : std::exchange(request->query, {})) {
         const std::string lower = lower_case(name);
-        if (std::ranges::count(kSignatureParameters, name) != 0) continue;
-        if (!lower.starts_with("x-amz-")) {
+        if (std::ranges::count(kSignatureParameters, name) != 0 ||
+            (is_version_2 && std::ranges::count(kVersion2Parameters, name) != 0) ||
+            is_checksum_of_nothing(lower, value))
+            continue;
+        const bool is_header =
+            lower.starts_with("x-amz-") ||
+            (is_version_2 && (lower == "content-type" || lower == "content-md5"));
+        if (!is_header) {
             request->query.emplace_back(std::move(name), std::move(value));
         } else if (!is_header_name(name) || !is_header_value(value)) {
             return error(Code::invalid_argument,
@@ -210,6 +310,46 @@ Status move_parameters_to_headers(Request* request) {
         }
     }
     return {};
+}
+
+Result<Signature> parse_form_signature(const Fields& fields) {
+    if (!find_field(fields, "policy"))
+        return error(Code::access_denied, "the form has no signed policy before its file");
+    Signature signature;
+    signature.is_version_2 = !find_field(fields, "x-amz-algorithm");
+    const std::string credential = field_value(fields, "x-amz-credential");
+    if (signature.is_version_2) {
+        signature.access_key = field_value(fields, "awsaccesskeyid");
+        signature.value = field_value(fields, "signature");
+    } else {
+        signature.access_key = cut(credential, '/').first;
+        signature.scope = cut(credential, '/').second;
+        signature.value = field_value(fields, "x-amz-signature");
+        if (field_value(fields, "x-amz-algorithm") != kScheme) return other_scheme();
+        if (split(signature.scope, '/').size() != 4 || !credential.ends_with("/s3/aws4_request"))
+            return error(Code::invalid_argument,
+                         "x-amz-credential must be KEY/DATE/REGION/s3/aws4_request");
+    }
+    if (signature.access_key.empty() || signature.value.empty())
+        return error(Code::invalid_argument, "the form lacks its access key or its signature");
+    return signature;
+}
+
+Status verify_form_signature(const Fields& fields,
+                             const Signature& signature,
+                             std::string_view secret) {
+    const std::string policy = field_value(fields, "policy");
+    const bool is_right = signature.is_version_2
+                              ? matches_version_2(signature, secret, policy)
+                              : equal_in_constant_time(
+                                    Signer(signature, secret).sign_policy(policy), signature.value);
+    if (is_right) return {};
+    return error(Code::signature_does_not_match, "the signature of the form's policy is wrong");
+}
+
+bool is_form_signature_field(std::string_view name) {
+    return name == "policy" || name == "signature" || name == "awsaccesskeyid" ||
+           name == "x-amz-signature" || name == "x-amz-algorithm" || name == "x-amz-credential";
 }
 
 }  // namespace lumeofs::s3

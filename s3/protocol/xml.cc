@@ -110,8 +110,10 @@ Result<XmlElement> parse_xml(std::string_view document, std::string_view root_na
 }
 
 XmlWriter::XmlWriter(std::string_view root) : open_{root} {
-    // Clients recognise an error only without a namespace.
-    const char* space = root == "Error" ? "" : " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"";
+    // Clients recognise these two only without a namespace.
+    const char* space = root == "Error" || root == "PostResponse"
+                            ? ""
+                            : " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"";
     document_ = fmt::format("{}<{}{}>", kXmlDeclaration, root, space);
 }
 

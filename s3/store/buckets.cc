@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/base/acl.h"
 #include "s3/store/names.h"
 #include "s3/store/store.h"
 #include "s3/store/upload.h"
@@ -17,15 +18,13 @@ Status bucket_has(const std::string& what) {
 
 enum class BucketPass : bool { check, remove };
 
-// Empty directories and uploads are no objects, so they go with the bucket.
+// Uploads and the empty directories that no PUT has made go with the bucket.
 Status clear_directory(
     const Connection& fs, InodeId parent, const FoundEntry& top, BucketPass pass, size_t depth) {
     if ((top.attr.flags & InodeFlags::kSnapshots) != 0) return bucket_has("snapshots");
     if (depth > kKeyBytesMax / 2) return bucket_has("paths that are too long for keys");
     const auto visit = [&](const FoundEntry& entry) {
-        if (S_ISREG(entry.attr.mode) ||
-            Label::decode_start(entry.label).kind == Label::Kind::object)
-            return bucket_has("objects");
+        if (S_ISREG(entry.attr.mode) || is_labelled_object(entry)) return bucket_has("objects");
         if (!S_ISDIR(entry.attr.mode)) return bucket_has("links or special files");
         if (depth > 0 || !entry.name.starts_with(kUploadPrefix))
             return clear_directory(fs, top.attr.ino, entry, pass, depth + 1);
@@ -43,25 +42,35 @@ Status clear_directory(
 Result<std::vector<BucketInfo>> Store::list_buckets() const {
     std::vector<BucketInfo> buckets;
     const auto add = [&buckets](const FoundEntry& entry) {
-        if (S_ISDIR(entry.attr.mode) && is_bucket_name(entry.name))
-            buckets.push_back({entry.name, entry.attr.btime_ns});
+        if (entry.is_readable) buckets.push_back({entry.name, entry.attr.btime_ns});
         return Status();
     };
-    LFS_TRY(explain_lost_root(for_each_entry(connection_, {entries(connection_).root()}, add)));
+    LFS_TRY(for_each_bucket(connection_, add));
     std::ranges::sort(buckets, {}, &BucketInfo::name);  // they came in the order of `name/`
     return buckets;
 }
 
 Result<BucketInfo> Store::find_bucket(const std::string& bucket) const {
     LFS_ASSIGN(const FoundEntry found, bucket_directory(connection_, bucket));
-    return BucketInfo{bucket, found.attr.btime_ns};
+    return BucketInfo{bucket, found.attr.btime_ns, found.is_readable};
+}
+
+Result<bool> Store::shares_bucket(const std::string& bucket, const Connection& other) const {
+    LFS_ASSIGN(const FoundEntry found, bucket_directory(connection_, bucket));
+    return found.attr.ino == entries(other).root() &&
+           connection_->volume_group() == other->volume_group();
 }
 
 Status Store::create_bucket(const std::string& bucket) const {
+    if (!connection_->only_bucket.empty()) return find_bucket(bucket).status();
     const client::RemoteEntries fs = entries(connection_);
     Status made = check_new_bucket(bucket);
-    if (made.is_ok())
-        made = fs.change({.at = {fs.root(), bucket}, .mode = S_IFDIR | 0777}).status();
+    if (made.is_ok()) {
+        const Result<Bytes> acl = connection_->get_xattr(fs.root(), std::string(kDefaultAclName));
+        if (acl.code() != Errc::nodata) LFS_TRY(explain_lost_root(acl.status()));
+        const uint32_t mode = acl ? 0777 : 0700;
+        made = fs.change({.at = {fs.root(), bucket}, .mode = S_IFDIR | mode}).status();
+    }
     if (made.code() != Errc::exist && !fault_of(made)) return explain_lost_root(made);
     // Some clients create their bucket before each upload, whatever its name.
     const Result<FoundEntry> found = bucket_directory(connection_, bucket);
@@ -72,6 +81,8 @@ Status Store::create_bucket(const std::string& bucket) const {
 }
 
 Status Store::remove_bucket(const std::string& bucket) const {
+    if (!connection_->only_bucket.empty())
+        return {Errc::acces, "The access key of one bucket cannot delete a bucket"};
     const InodeId root = entries(connection_).root();
     return with_retries([&]() -> Status {
         LFS_ASSIGN(const FoundEntry top, bucket_directory(connection_, bucket));

@@ -64,6 +64,7 @@ private:
                                        chosen_.back().number));
         }
         chosen_.push_back(part->info);
+        path_.limit_mode(part->widest_mode);
         const FoundEntry* file = part->data ? &*data_ : &part->entry;
         if (extents_.empty() || extents_.back().file != file ||
             extents_.back().range.end() != part->offset)
@@ -119,6 +120,8 @@ Result<ObjectInfo> Store::complete_upload(const UploadName& upload,
     LFS_ASSIGN(KeyPath path, KeyPath::parse(connection_, upload.bucket, upload.key));
     Result<ObjectInfo> object = with_retries([&]() -> Result<ObjectInfo> {
         LFS_ASSIGN(Upload found, Upload::find(connection_, upload));
+        LFS_ASSIGN(path,
+                   KeyPath::parse(connection_, upload.bucket, upload.key, found.info.visibility));
         return Completion(std::move(found), path).run(parts, condition, describe);
     });
     if (fault_of(object.status()) && was_completed(path, upload.id)) object = path.object();

@@ -75,12 +75,6 @@ Status OpenFile::copy_from(const OpenFile& source, client::DataRange range, uint
     return status;
 }
 
-Status OpenFile::check_unchanged(const client::Attr& version) const {
-    LFS_ASSIGN(const client::Attr now, entries(fs_).attributes(file_));
-    if (now.data_version == version.data_version && now.size == version.size) return {};
-    return Status(Errc::again, "The file was written while it was being read.");
-}
-
 Body::Body(std::unique_ptr<OpenFile> file, client::DataRange range)
     : file_(std::move(file)), offset_(range.offset), end_(range.end()) {
     if (file_) g_write_budget.count(file_->connection(), 1);
@@ -119,10 +113,11 @@ Status Body::append(View data) {
 
 Result<EntryChange> Body::finish() {
     LFS_TRY(failure_);
-    if (offset_ + filled_ != end_)
+    if (offset_ + filled_ != end_ && !may_end_early_)
         return Status(Errc::inval, "The body is shorter than announced.");
-    if (!file_) return EntryChange{.data = piece_.view()};
-    failure_ = file_->finish_writing();
+    if (!file_) return EntryChange{.data = piece_.view().first(filled_)};
+    if (filled_ > 0) failure_ = file_->write(offset_, piece_.slice(0, filled_));
+    if (failure_.is_ok()) failure_ = file_->finish_writing();
     LFS_TRY(failure_);
     return EntryChange{.action = EntryChange::Action::link, .source = file_->ino()};
 }

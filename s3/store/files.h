@@ -10,6 +10,7 @@
 
 #include "client/remote/entries.h"
 #include "s3/store/read_share.h"
+#include "s3/store/session.h"
 
 namespace lumeofs::s3::store {
 
@@ -31,7 +32,6 @@ auto with_retries(const Attempt& attempt) -> decltype(attempt()) {
     return Status(Errc::again, "Other clients keep changing the object or its directory.");
 }
 
-using Connection = std::shared_ptr<client::RemoteFs>;
 inline client::RemoteEntries entries(const Connection& fs) { return client::RemoteEntries(*fs); }
 
 // Stops at the first error of `visit`.
@@ -62,8 +62,7 @@ public:
     const Connection& connection() const { return fs_; }
     Status sync() const { return entries(fs_).sync(file_.handle); }
     Status finish_writing() const { return entries(fs_).finish_writing(file_.handle); }
-    // Errc::again if the contents are no longer those of `version`.
-    Status check_unchanged(const client::Attr& version) const;
+    Result<client::Attr> attributes() const { return entries(fs_).attributes(file_); }
 
 private:
     const Connection fs_;
@@ -79,6 +78,7 @@ public:
     Body(Body&&) = default;
     ~Body();
 
+    void allow_early_end() { may_end_early_ = true; }
     Status append(View data);
     // Makes the data durable, and returns the change that names it as a whole file.
     Result<EntryChange> finish();
@@ -88,6 +88,7 @@ public:
 
 private:
     std::unique_ptr<OpenFile> file_;
+    bool may_end_early_ = false;
     uint64_t offset_;  // of piece_
     uint64_t end_;
     Buffer piece_;

@@ -6,11 +6,11 @@
 #include "common/base/acl.h"
 #include "common/wire/label.h"
 #include "s3/store/label.h"
+#include "s3/store/modes.h"
 
 namespace lumeofs::s3::store {
 namespace {
 
-constexpr uint32_t kGatewayUmask = 022;
 constexpr uint32_t kFlagsOfUsers = InodeFlags::kOfChattr | InodeFlags::kAcl |
                                    InodeFlags::kDefaultAcl | InodeFlags::kRule |
                                    InodeFlags::kSnapshots;
@@ -43,10 +43,7 @@ Result<bool> is_as_created(const Connection& fs,
                            const client::Attr& parent) {
     const std::vector<uint64_t> creator = Label::decode(directory.label).numbers;
     if (creator.size() < 2) return false;
-    std::optional<Bytes> default_acl;
-    if ((parent.flags & InodeFlags::kDefaultAcl) != 0) {
-        LFS_ASSIGN(default_acl, fs->get_xattr(parent.ino, std::string(kDefaultAclName)));
-    }
+    LFS_ASSIGN(const std::optional<Bytes> default_acl, default_acl_of(fs, parent));
     const uint32_t setgid = parent.mode & S_ISGID;
     const InheritedAcls fresh = inherit_acls(default_acl, S_IFDIR | setgid | 0777, kGatewayUmask);
     const client::Attr& now = directory.attr;

@@ -7,8 +7,11 @@
 #include <numeric>
 
 #include "common/base/acl.h"
+#include "common/base/text.h"
 #include "common/wire/label.h"
+#include "s3/store/content_types.h"
 #include "s3/store/implicit_directory.h"
+#include "s3/store/modes.h"
 #include "s3/store/names.h"
 
 namespace lumeofs::s3::store {
@@ -28,8 +31,14 @@ Status explain_lost_root(const Status& status) {
 Result<std::vector<FoundEntry>> find_from_root(const Connection& fs,
                                                const std::string& path,
                                                bool wants_data) {
-    auto found = entries(fs).find(entries(fs).root(), path, wants_data);
+    const std::string& only = fs->only_bucket;
+    if (!only.empty() && path.substr(0, path.find('/')) != only)
+        return Status(Errc::acces, "This access key opens only the bucket " + only);
+    const size_t start = only.empty() ? 0 : std::min(only.size() + 1, path.size());
+    auto found =
+        entries(fs).find(entries(fs).root(), path.substr(start), wants_data, !only.empty());
     LFS_TRY(explain_lost_root(found.status()));
+    if (!only.empty() && !found->empty()) found->front().name = only;
     return found;
 }
 
@@ -38,6 +47,25 @@ Result<FoundEntry> bucket_directory(const Connection& fs, const std::string& buc
     LFS_ASSIGN(std::vector<FoundEntry> found, find_from_root(fs, bucket));
     if (found.empty() || !S_ISDIR(found.front().attr.mode)) return missing_bucket();
     return std::move(found.front());
+}
+
+Status for_each_bucket(const Connection& fs,
+                       const std::function<Status(const FoundEntry&)>& visit) {
+    if (!fs->only_bucket.empty()) {
+        LFS_ASSIGN(const FoundEntry only, bucket_directory(fs, fs->only_bucket));
+        return visit(only);
+    }
+    return explain_lost_root(for_each_entry(fs, {entries(fs).root()}, [&](const FoundEntry& one) {
+        return S_ISDIR(one.attr.mode) && is_bucket_name(one.name) ? visit(one) : Status();
+    }));
+}
+
+bool is_labelled_object(const FoundEntry& entry) {
+    return Label::decode_start(entry.label).kind == Label::Kind::object;
+}
+
+bool has_stored_etag(const FoundEntry& entry) {
+    return entry.is_label_current && is_labelled_object(entry);
 }
 
 ObjectInfo describe_entry(std::string key, const FoundEntry& entry, Label label) {
@@ -59,17 +87,26 @@ ObjectInfo describe_entry(std::string key, const FoundEntry& entry, Label label)
     info.etag = fmt::format("{:016x}{:016x}-1", attr.ino.value, entry.stamp);
     // Clients store their own checksums and times as metadata, but a copy must not lose it.
     std::erase_if(info.headers, [&entry](const auto& header) {
-        return entry.has_labelled_mtime ? header.first.starts_with("x-amz-checksum-")
-                                        : header.first != "content-type";
+        return entry.has_labelled_mtime
+                   ? header.first.starts_with("x-amz-checksum-")
+                   : header.first != "content-type" && header.first != kTagsHeader;
     });
     return info;
 }
 
-Result<KeyPath> KeyPath::parse(Connection fs, const std::string& bucket, const std::string& key) {
+Result<KeyPath> KeyPath::parse(Connection fs,
+                               const std::string& bucket,
+                               const std::string& key,
+                               Visibility visibility) {
     if (!is_bucket_name(bucket)) return missing_bucket();
-    LFS_ASSIGN(std::vector<std::string> names, split_key(key));
+    const std::string bytes = unicode_to_bytes(key);
+    if (bytes != key && bytes_to_unicode(bytes) != key)
+        return failure(Fault::invalid_key, "U+10FE80 to U+10FEFF stand only for invalid UTF-8.");
+    LFS_ASSIGN(std::vector<std::string> names, split_key(bytes));
     names.insert(names.begin(), bucket);
-    return KeyPath(std::move(fs), key, std::move(names));
+    KeyPath path(std::move(fs), key, std::move(names));
+    path.visibility_ = visibility;
+    return path;
 }
 
 std::string KeyPath::path(size_t depth) const {
@@ -93,23 +130,30 @@ const FoundEntry& KeyPath::deepest_parent() const {
 
 Result<ObjectInfo> KeyPath::object() const {
     const FoundEntry* found = entry();
-    if (!found) return missing_key();
+    if (!found || !(is_directory_key() ? S_ISDIR(found->attr.mode) : S_ISREG(found->attr.mode)))
+        return missing_key();
     Label label = Label::decode(found->label);
-    const bool is_object = is_directory_key()
-                               ? S_ISDIR(found->attr.mode) && label.kind == Label::Kind::object
-                               : S_ISREG(found->attr.mode);
-    if (!is_object) return missing_key();
-    return describe_entry(key_, *found, std::move(label));
+    if (label.kind == Label::Kind::object) return describe_entry(key_, *found, std::move(label));
+    if (is_directory_key()) {
+        const auto page = entries(fs_).read_sorted({.directory = found->attr.ino, .limit = 1});
+        if (!is_gone(page.code())) LFS_TRY(page);
+        if (!page || !page->entries.empty()) return missing_key();
+    }
+    ObjectInfo info = describe_entry(key_, *found, {});
+    const std::string_view type =
+        is_directory_key() ? "application/x-directory" : content_type_of(names_.back());
+    if (!type.empty()) info.headers.emplace_back("content-type", type);
+    return info;
 }
 
 Status KeyPath::check(const Condition& condition) const {
     if (!condition.if_match && !condition.if_none_match) return {};
     const Result<ObjectInfo> now = object();
-    if (!now) return condition.if_match ? now.status() : Status();
+    if (!now) return condition.if_match || !fault_of(now.status()) ? now.status() : Status();
     const auto matches = [&now](const std::string& tag) { return tag == "*" || tag == now->etag; };
-    if ((condition.if_match && !matches(*condition.if_match)) ||
-        (condition.if_none_match && matches(*condition.if_none_match)))
-        return failure(Fault::precondition_failed, "The object does not meet the condition.");
+    if (condition.if_match && !matches(*condition.if_match)) return unmet_condition("If-Match");
+    if (condition.if_none_match && matches(*condition.if_none_match))
+        return unmet_condition("If-None-Match");
     return {};
 }
 
@@ -123,26 +167,58 @@ Status KeyPath::check_put(const Condition& condition) const {
                    fmt::format("The key cannot be a path: {} is a {}.", path(found_.size()), what));
 }
 
-// A new version gives others no more rights than the old one did.
+Status KeyPath::check_public(const client::Attr& parent) const {
+    LFS_ASSIGN(const std::optional<Bytes> acl, default_acl_of(fs_, parent));
+    bool is_open = (inherit_acls(acl, S_IFDIR | 0777, kGatewayUmask).mode & 05) == 05;
+    for (const FoundEntry& one : found_)
+        is_open = is_open && (!S_ISDIR(one.attr.mode) || (one.attr.mode & S_IXOTH) != 0);
+    if (is_open) return {};
+    return {Errc::acces,
+            "The object cannot be public: its bucket or directory is closed to others."};
+}
+
 Result<uint32_t> KeyPath::file_mode() const {
-    if (!entry() || !S_ISREG(entry()->attr.mode)) return 0666U;
-    const client::Attr &old = entry()->attr, &parent = deepest_parent().attr;
-    const uint32_t kept = 0600 | (old.mode & 0777), only_owner = kept & 0700;
-    const uint32_t group = (parent.mode & S_ISGID) != 0 ? parent.gid : entries(fs_).gid();
-    const bool inherits_acl = (parent.flags & InodeFlags::kDefaultAcl) != 0;
-    Bytes inherited;
-    if (inherits_acl) {
-        LFS_ASSIGN(inherited, fs_->get_xattr(parent.ino, std::string(kDefaultAclName)));
+    const client::Attr& parent = deepest_parent().attr;
+    uint32_t mode = 0666;
+    if (visibility_ == Visibility::everybody) {
+        LFS_TRY(check_public(parent));
+        return mode;
     }
-    const std::optional<Acl> acl = inherits_acl ? Acl::parse(inherited) : std::nullopt;
-    if ((old.flags & InodeFlags::kAcl) == 0) {
-        if (group == old.gid && (!acl || acl->is_only_mode())) return kept;
-        return only_owner | (kept & (kept >> 3) & 7) * 011;  // the rights that everybody had
+    if (entry() && S_ISREG(entry()->attr.mode)) {
+        LFS_ASSIGN(mode, mode_like(fs_, entry()->attr, parent));
     }
-    if (!acl || group != old.gid) return only_owner;
-    const Result<Bytes> had = fs_->get_xattr(old.ino, std::string(kAclName));
-    if (!had) return had.code() == Errc::nodata ? Status(Errc::again) : had.status();
-    return *had == acl->with_mode(old.mode).bytes() ? kept : only_owner;
+    if (is_private()) mode &= 0700;
+    if (source_) {
+        LFS_ASSIGN(const uint32_t widest, widest_mode_of_copy(*source_));
+        mode &= widest;
+    }
+    return mode & widest_mode_;
+}
+
+bool KeyPath::is_private() const {
+    return visibility_ == Visibility::owner_only &&
+           (deepest_parent().attr.flags & InodeFlags::kDefaultAcl) == 0;
+}
+
+Result<uint32_t> KeyPath::widest_mode_of_copy(const client::Attr& source) const {
+    if (!S_ISREG(source.mode) || visibility_ == Visibility::everybody || is_private()) return 0777U;
+    const client::Attr& parent = deepest_parent().attr;
+    LFS_ASSIGN(const std::optional<Bytes> acl, default_acl_of(fs_, parent));
+    LFS_ASSIGN(const uint32_t like_source, mode_like(fs_, source, parent));
+    const uint32_t excluded = inherit_acls(acl, S_IFREG | 0666, kGatewayUmask).mode & ~like_source;
+    return 0700U | ((excluded & S_IRGRP) == 0 ? 070U : 0U) | ((excluded & S_IROTH) == 0 ? 07U : 0U);
+}
+
+Result<uint32_t> KeyPath::upload_mode() const {
+    LFS_ASSIGN(const uint32_t mode, file_mode());
+    const uint32_t readers = mode & 044;
+    if (readers != 044 && group_in(fs_, deepest_parent().attr) != group_in(fs_, bucket().attr))
+        return 0700U;
+    for (const FoundEntry* below = &bucket() + 1; below <= &deepest_parent(); ++below) {
+        LFS_ASSIGN(const bool is_open, is_as_open_as_new(fs_, below->attr, bucket().attr));
+        if (!is_open) return 0700U;
+    }
+    return 0700 | readers | readers >> 2;
 }
 
 Result<std::unique_ptr<OpenFile>> KeyPath::stage(const Condition& condition) {
@@ -207,7 +283,8 @@ Status KeyPath::try_remove(const Condition& condition) {
     const FoundEntry* old = entry();
     if (!old || !(is_directory_key() ? S_ISDIR(old->attr.mode) : S_ISREG(old->attr.mode)))
         return {};
-    if (object()) LFS_TRY(check(condition));
+    const Status met = check(condition);
+    if (fault_of(met) != Fault::no_such_key) LFS_TRY(met);
     EntryChange change{
         is_directory_key() ? EntryChange::Action::rmdir : EntryChange::Action::unlink,
         {deepest_parent().attr.ino, names_.back()}};
@@ -216,7 +293,7 @@ Status KeyPath::try_remove(const Condition& condition) {
     Status removed = entries(fs_).change(change).status();
     if (removed.code() == Errc::isdir || removed.code() == Errc::notdir) return Status(Errc::again);
     if (removed.code() != Errc::notempty) return removed;
-    if (!object()) return {};
+    if (!is_labelled_object(*old)) return {};
     change.action = EntryChange::Action::create;
     if (!change.expected) change.expected = InodeVersion{old->attr.ino};
     change.mode = S_IFDIR;
@@ -226,9 +303,7 @@ Status KeyPath::try_remove(const Condition& condition) {
 }
 
 Status KeyPath::remove(const Condition& condition) {
-    LFS_TRY(with_retries([&] { return try_remove(condition); }));
-    ignore(remove_empty_parents(), "the object is gone, and an empty directory is no object");
-    return {};
+    return with_retries([&] { return try_remove(condition); });
 }
 
 Status KeyPath::remove_empty_parents() const {

@@ -20,11 +20,12 @@ struct Label {
         none = 0,         // missing or malformed
         object = 1,       // numbers: the part sizes. A directory is the object `key/`.
         implicit = 2,     // see implicit_directory.h; numbers: its creator's uid and gid
-        upload = 3,       // `name` is the key
+        upload = 3,       // `name` is the key; numbers: the Visibility, unless it is inherited
         upload_data = 4,  // numbers: the size of a slot
         claimed_slot = 5,
-        placed_part = 6,    // numbers: size, inode of the upload's data, offset
-        separate_part = 7,  // the file holds the part
+        placed_part = 6,  // numbers: size, inode of the upload's data, offset
+        separate_part =
+            7,  // the file holds the part; numbers: the object's widest mode, if limited
     };
     Kind kind = Kind::none;
     std::string name = {};  // the ETag

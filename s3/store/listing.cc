@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lists keys in byte order by a depth-first walk. The leader returns each directory in that order
-// from any start, so a page costs the same in a directory of any size.
+// from any start, so a page costs the same in a directory of any size. Small directories come
+// with the page of their parent.
+//
+// The walk uses the bytes of file names. Keys are their Unicode form (common/base/text.h).
 #include <sys/stat.h>
 
 #include <algorithm>
 
+#include "common/base/text.h"
 #include "s3/store/key_path.h"
 #include "s3/store/names.h"
 #include "s3/store/store.h"
@@ -21,25 +25,39 @@ constexpr uint32_t kFullPageEntries = 1'024;
 class KeyWalk {
 public:
     KeyWalk(const Connection& fs, const ListRequest& request)
-        : fs_(fs), request_(request), least_(request.after + '\0') {}
+        : fs_(fs),
+          request_{unicode_to_bytes(request.prefix),
+                   unicode_to_bytes(request.delimiter),
+                   unicode_to_bytes(request.after),
+                   request.limit},
+          key_prefix_(bytes_to_unicode(request_.prefix)),
+          least_(request_.after + '\0') {}
 
     // `base` is the directory's key with its slash, or "" for the bucket.
     Status visit_directory(const std::string& base, const FoundEntry& directory) {
-        if (!base.empty() && base.starts_with(request_.prefix) && base >= least_)
-            add_object(base, directory);
+        const bool is_in_range =
+            !base.empty() && base.starts_with(request_.prefix) && base >= least_;
+        if (is_in_range && is_labelled_object(directory)) add_object(base, directory);
+        bool is_listed_if_empty = is_in_range && !is_labelled_object(directory);
+        std::shared_ptr<client::SortedPage> known = directory.first_page;
         client::SortedRange range{.directory = directory.attr.ino, .label_bytes = kEtagLabelBytes};
+        range.descends = request_.delimiter.empty();
         range.prefix = request_.prefix.substr(std::min(base.size(), request_.prefix.size()));
         range.limit = std::clamp(request_.limit - count_, 1U, kFullPageEntries - 1) + 1;
         while (!list_.is_truncated && is_wanted(base)) {
             if (std::ranges::count(base, '/') > kDepthOfFullPages) range.limit = kSmallPageEntries;
             range.from = std::max(range.from, start_in(base));
-            const Result<client::SortedPage> page = entries(fs_).read_sorted(range);
+            const Result<client::SortedPage> page =
+                known ? std::move(*known) : entries(fs_).read_sorted(range);
+            known.reset();
             if (is_gone(page.code())) break;
             // A list with silent gaps would make a synchronisation delete the copies.
             if (page.code() == Errc::acces)
                 return Status(Errc::acces, "The directory /" + base + " may not be listed.");
             LFS_TRY(page);
             for (const FoundEntry& entry : page->entries) LFS_TRY(visit(base, entry));
+            is_listed_if_empty = is_listed_if_empty && page->entries.empty();
+            if (is_listed_if_empty && !page->next) add_object(base, directory);
             if (!page->next) break;
             range.from = *page->next;
             range.limit = std::min(2 * range.limit, kFullPageEntries);
@@ -67,7 +85,7 @@ private:
         const std::string key = base + entry.sort_key();
         if (!is_wanted(key) || key.size() > kKeyBytesMax || is_reserved_name(entry.name)) return {};
         if (const std::string prefix = common_prefix(key, request_); !prefix.empty()) {
-            if (prefix >= least_ && takes(prefix)) list_.prefixes.push_back(prefix);
+            if (prefix >= least_ && takes(prefix)) list_.prefixes.push_back(list_.next);
             least_ = prefix + std::string(kKeyBytesMax, '\xff');
             return {};
         }
@@ -77,21 +95,24 @@ private:
     }
 
     void add_object(const std::string& key, const FoundEntry& entry) {
-        Label label = Label::decode_start(entry.label);
-        if (S_ISDIR(entry.attr.mode) && label.kind != Label::Kind::object) return;
-        if (takes(key)) list_.objects.push_back(describe_entry(key, entry, std::move(label)));
+        if (takes(key))
+            list_.objects.push_back(
+                describe_entry(list_.next, entry, Label::decode_start(entry.label)));
     }
 
-    bool takes(const std::string& key) {
+    bool takes(const std::string& path) {
+        std::string key = bytes_to_unicode(path);
+        if (!key.starts_with(key_prefix_)) return false;  // the prefix ends inside a character
         list_.is_truncated = count_ == request_.limit;
         if (list_.is_truncated) return false;
         ++count_;
-        list_.next = key;
+        list_.next = std::move(key);
         return true;
     }
 
     const Connection& fs_;
-    const ListRequest& request_;
+    const ListRequest request_;
+    const std::string key_prefix_;
     std::string least_;  // smaller keys are skipped
     uint32_t count_ = 0;
     ObjectList list_;
@@ -106,7 +127,7 @@ Result<ObjectList> Store::list(const std::string& bucket, const ListRequest& req
         LFS_TRY(path->locate());
         const FoundEntry* top = path->entry();
         if (top && S_ISDIR(top->attr.mode) && request.limit > 0)
-            LFS_TRY(walk.visit_directory(base, *top));
+            LFS_TRY(walk.visit_directory(unicode_to_bytes(base), *top));
     } else {  // no key starts with a prefix that cannot be a path
         LFS_ASSIGN(const FoundEntry top, bucket_directory(connection_, bucket));
         if (base.empty() && request.limit > 0) LFS_TRY(walk.visit_directory(base, top));

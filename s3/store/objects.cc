@@ -3,53 +3,11 @@
 // A larger one is written to an unnamed file, which the cluster frees if the gateway dies.
 #include <algorithm>
 
-#include "s3/store/key_path.h"
-#include "s3/store/store.h"
+#include "common/wire/label.h"
+#include "s3/store/version_reader.h"
 
 namespace lumeofs::s3::store {
 namespace {
-
-class VersionReader final : public ObjectReader {
-public:
-    static Result<std::unique_ptr<ObjectReader>> open(const Connection& fs, KeyPath& path) {
-        LFS_TRY(path.locate(true));
-        auto reader = std::make_unique<VersionReader>();
-        LFS_ASSIGN(reader->info_, path.object());
-        const FoundEntry& entry = *path.entry();
-        reader->version_ = entry.attr;
-        if (entry.data) {
-            if (!entry.data->empty()) reader->data_ = Buffer::copy_of(*entry.data);
-        } else if (!path.is_directory_key()) {
-            LFS_ASSIGN(reader->file_, OpenFile::to_read(fs, entry));
-            LFS_TRY(reader->file_->check_unchanged(entry.attr));
-        }
-        return std::unique_ptr<ObjectReader>(std::move(reader));
-    }
-
-    const ObjectInfo& info() const override { return info_; }
-
-    Result<client::ReadData> read(uint64_t offset, uint64_t length) override {
-        length = std::min(length, info_.size - std::min(offset, info_.size));
-        if (length == 0) return client::ReadData();
-        if (!file_) return client::ReadData{{data_.slice(offset, length)}, length};
-        LFS_ASSIGN(client::ReadData data, file_->read(offset, length));
-        LFS_TRY(file_->check_unchanged(version_));
-        return data;
-    }
-
-    // Requires: the object is larger than kInlineMax.
-    Status copy_to(const OpenFile& target) const {
-        LFS_TRY(target.copy_from(*file_, {0, info_.size}, 0));
-        LFS_TRY(file_->check_unchanged(version_));
-        return target.finish_writing();
-    }
-
-private:
-    ObjectInfo info_;
-    client::Attr version_;
-    std::unique_ptr<OpenFile> file_;
-    Buffer data_;  // instead
-};
 
 class PutWriter final : public ObjectWriter {
 public:
@@ -80,12 +38,44 @@ Result<std::unique_ptr<OpenFile>> stage_object(KeyPath& path,
     return with_retries([&] { return path.stage(condition); });
 }
 
+// A key that cannot be a path has no object.
+Result<KeyPath> path_to_read(const Connection& fs,
+                             const std::string& bucket,
+                             const std::string& key) {
+    Result<KeyPath> path = KeyPath::parse(fs, bucket, key);
+    if (path) return path;
+    LFS_TRY(bucket_directory(fs, bucket));
+    return failure(Fault::no_such_key, path.status().text());
+}
+
+// The stamp stays, so the label is exactly as current as before (common/wire/label.h).
+Status try_set_tags(const Connection& fs, KeyPath& path, const std::string& tags) {
+    LFS_TRY(path.locate());
+    LFS_ASSIGN(const ObjectInfo object, path.object());
+    const InodeId ino = path.entry()->attr.ino;
+    const std::string name(wire::kLabelName);
+    const Result<Bytes> stored = fs->get_xattr(ino, name);
+    if (stored.code() != Errc::nodata) LFS_TRY(stored);
+    std::string value(stored ? as_text(*stored) : "");
+    Label label = Label::decode(value.substr(std::min(value.size(), wire::kLabelStampBytes)));
+    if (label.kind != Label::Kind::object) {
+        if (tags.empty()) return {};
+        label = {Label::Kind::object, object.etag, object.headers};
+        value.clear();
+    }
+    std::erase_if(label.headers, [](const auto& header) { return header.first == kTagsHeader; });
+    if (!tags.empty()) label.headers.emplace_back(kTagsHeader, tags);
+    value.resize(wire::kLabelStampBytes);
+    return fs->set_xattr(ino, name, as_view(value + label.encode()));
+}
+
 }  // namespace
 
-Store::Store(std::shared_ptr<client::RemoteFs> connection) : connection_(std::move(connection)) {}
+Store::Store(Connection connection, Visibility visibility)
+    : connection_(std::move(connection)), visibility_(visibility) {}
 
 Result<ObjectInfo> Store::head(const std::string& bucket, const std::string& key) const {
-    LFS_ASSIGN(KeyPath path, KeyPath::parse(connection_, bucket, key));
+    LFS_ASSIGN(KeyPath path, path_to_read(connection_, bucket, key));
     LFS_TRY(path.locate());
     LFS_ASSIGN(ObjectInfo info, path.object());
     if (!path.entry()->is_readable) return Errc::acces;
@@ -94,7 +84,7 @@ Result<ObjectInfo> Store::head(const std::string& bucket, const std::string& key
 
 Result<std::unique_ptr<ObjectReader>> Store::open(const std::string& bucket,
                                                   const std::string& key) const {
-    LFS_ASSIGN(KeyPath path, KeyPath::parse(connection_, bucket, key));
+    LFS_ASSIGN(KeyPath path, path_to_read(connection_, bucket, key));
     return with_retries([&] { return VersionReader::open(connection_, path); });
 }
 
@@ -102,10 +92,21 @@ Result<std::unique_ptr<ObjectWriter>> Store::put(const std::string& bucket,
                                                  const std::string& key,
                                                  uint64_t size,
                                                  const Condition& condition) const {
-    LFS_ASSIGN(KeyPath path, KeyPath::parse(connection_, bucket, key));
+    LFS_ASSIGN(KeyPath path, KeyPath::parse(connection_, bucket, key, visibility_));
     LFS_ASSIGN(std::unique_ptr<OpenFile> file, stage_object(path, size, condition));
     return std::unique_ptr<ObjectWriter>(
         std::make_unique<PutWriter>(std::move(path), condition, Body(std::move(file), {0, size})));
+}
+
+Result<std::unique_ptr<ObjectWriter>> Store::put_at_most(const std::string& bucket,
+                                                         const std::string& key,
+                                                         uint64_t size_max) const {
+    LFS_ASSIGN(KeyPath path, KeyPath::parse(connection_, bucket, key, visibility_));
+    LFS_ASSIGN(std::unique_ptr<OpenFile> file, stage_object(path, size_max, {}));
+    Body body(std::move(file), {0, size_max});
+    body.allow_early_end();
+    return std::unique_ptr<ObjectWriter>(
+        std::make_unique<PutWriter>(std::move(path), Condition(), std::move(body)));
 }
 
 Result<ObjectInfo> Store::copy(ObjectReader& source,
@@ -115,25 +116,28 @@ Result<ObjectInfo> Store::copy(ObjectReader& source,
                                const Condition& condition) const {
     const ObjectInfo& info = source.info();
     const Label label{Label::Kind::object, info.etag, headers, info.part_sizes};
-    LFS_ASSIGN(KeyPath path, KeyPath::parse(connection_, bucket, key));
+    LFS_ASSIGN(KeyPath path, KeyPath::parse(connection_, bucket, key, visibility_));
+    auto& reader = static_cast<VersionReader&>(source);
+    path.limit_to_readers_of(reader.attributes());
     LFS_ASSIGN(const std::unique_ptr<OpenFile> file, stage_object(path, info.size, condition));
     if (file) {
-        LFS_TRY(static_cast<const VersionReader&>(source).copy_to(*file));
+        LFS_TRY(reader.copy_to(*file));
         return path.publish(
             {.action = EntryChange::Action::link, .source = file->ino()}, label, condition);
     }
     LFS_ASSIGN(const client::ReadData data, source.read(0, info.size));
+    LFS_TRY(source.confirm());
     Body body(nullptr, {0, info.size});
     for (const Buffer& part : data.parts) LFS_TRY(body.append(part.view()));
     LFS_ASSIGN(const EntryChange change, body.finish());
     return path.publish(change, label, condition);
 }
 
-Status Store::remove(const std::string& bucket,
-                     const std::string& key,
-                     const Condition& condition) const {
-    LFS_ASSIGN(KeyPath path, KeyPath::parse(connection_, bucket, key));
-    return path.remove(condition);
+Status Store::set_tags(const std::string& bucket,
+                       const std::string& key,
+                       const std::string& tags) const {
+    LFS_ASSIGN(KeyPath path, path_to_read(connection_, bucket, key));
+    return with_retries([&] { return try_set_tags(connection_, path, tags); });
 }
 
 }  // namespace lumeofs::s3::store

@@ -2,13 +2,14 @@
 // Writes a part into its slot or, if that is not possible, into its own file (upload.h).
 #include <sys/stat.h>
 
-#include "s3/store/store.h"
 #include "s3/store/upload.h"
+#include "s3/store/version_reader.h"
 
 namespace lumeofs::s3::store {
 namespace {
 
 constexpr uint64_t kSlotsSkippedMax = 1'024;
+constexpr uint32_t kPartMode = 0644;  // the upload's directory decides who gets this far
 
 struct Slot {
     uint64_t offset = 0;
@@ -21,12 +22,14 @@ public:
                client::Location place,
                std::unique_ptr<OpenFile> file,
                uint64_t size,
-               std::optional<Slot> slot)
+               std::optional<Slot> slot,
+               std::optional<uint32_t> widest_mode = {})
         : fs_(std::move(fs)),
           place_(std::move(place)),
           body_(std::move(file), {slot ? slot->offset : 0, size}),
           size_(size),
-          slot_(slot) {}
+          slot_(slot),
+          widest_mode_(widest_mode) {}
     // Once no write can arrive late, the client's next attempt may have the slot.
     ~PartWriter() override {
         if (!slot_ || has_used_slot_ || !body_.file()->finish_writing().is_ok()) return;
@@ -51,13 +54,14 @@ public:
         has_used_slot_ = true;
         LFS_ASSIGN(EntryChange change, body_.finish());
         Label label{Label::Kind::separate_part, etag, headers};
+        if (widest_mode_) label.numbers = {*widest_mode_};
         if (slot_) {
             label.kind = Label::Kind::placed_part;
             label.numbers = {size_, body_.file()->ino().value, slot_->offset};
             change = {};
         }
         change.at = place_;
-        change.mode = S_IFREG | 0600;
+        change.mode = S_IFREG | (widest_mode_ ? 0600 : kPartMode);
         change.label = label.encode();
         change.bypasses_trash = true;
         const Result<client::Attr> stored = entries(fs_).change(change);
@@ -71,6 +75,7 @@ private:
     Body body_;
     const uint64_t size_;
     const std::optional<Slot> slot_;
+    const std::optional<uint32_t> widest_mode_;
     bool has_used_slot_ = false;  // its state may be in doubt, so the claim stays
 };
 
@@ -80,7 +85,8 @@ bool looks_like_slot_size(uint32_t number, uint64_t size) {
 }
 
 Status create_upload_data(const Upload& upload, const UploadName& name, uint64_t slot_size) {
-    LFS_ASSIGN(KeyPath path, KeyPath::parse(upload.fs, name.bucket, name.key));
+    LFS_ASSIGN(KeyPath path,
+               KeyPath::parse(upload.fs, name.bucket, name.key, upload.info.visibility));
     LFS_ASSIGN(const std::unique_ptr<OpenFile> file, path.stage({}));
     const Label label{.kind = Label::Kind::upload_data, .numbers = {slot_size}};
     const Result<client::Attr> named =
@@ -123,7 +129,7 @@ Result<std::unique_ptr<ObjectWriter>> write_into_slot(const Upload& upload,
     LFS_ASSIGN(const client::Attr claim,
                fs.change({.at = place,
                           .expected = InodeVersion(),
-                          .mode = S_IFREG | 0600,
+                          .mode = S_IFREG | kPartMode,
                           .label = Label{Label::Kind::claimed_slot}.encode()}));
     LFS_ASSIGN(const std::optional<FoundEntry> still, upload.find_data());
     if (!still || still->attr.ino != data->attr.ino) return Errc::again;
@@ -132,25 +138,43 @@ Result<std::unique_ptr<ObjectWriter>> write_into_slot(const Upload& upload,
         upload.fs, place, std::move(file), part.size, Slot{offset, InodeVersion::of(claim)}));
 }
 
+// Nothing unless `source` has fewer readers than the object would have.
+Result<std::optional<uint32_t>> limit_of_source(const Upload& upload,
+                                                const UploadName& name,
+                                                const ObjectReader* source) {
+    if (source == nullptr) return std::optional<uint32_t>();
+    LFS_ASSIGN(KeyPath path,
+               KeyPath::parse(upload.fs, name.bucket, name.key, upload.info.visibility));
+    LFS_TRY(path.locate());
+    LFS_ASSIGN(const uint32_t mode,
+               path.widest_mode_of_copy(static_cast<const VersionReader*>(source)->attributes()));
+    return mode == 0777 ? std::nullopt : std::optional(mode);
+}
+
 }  // namespace
 
 Result<std::unique_ptr<ObjectWriter>> Store::put_part(const UploadName& upload,
                                                       uint32_t number,
-                                                      uint64_t size) const {
+                                                      uint64_t size,
+                                                      const ObjectReader* source) const {
     if (number < 1 || number > kPartsMax)
         return Status(Errc::inval, "A part number must be between 1 and 10000.");
     LFS_ASSIGN(const Upload found, Upload::find(connection_, upload));
-    auto placed = write_into_slot(found, upload, {.number = number, .size = size});
-    if (!lost_race(placed.code())) return placed;
+    LFS_ASSIGN(const std::optional<uint32_t> widest_mode, limit_of_source(found, upload, source));
+    if (!widest_mode) {  // the file of the slots may have more readers
+        auto placed = write_into_slot(found, upload, {.number = number, .size = size});
+        if (!lost_race(placed.code())) return placed;
+    }
     const client::Location place{found.directory.attr.ino, part_file_name(number)};
     std::unique_ptr<OpenFile> file;
     if (size > kInlineMax) {
-        const auto staged = entries(connection_).create_unnamed(place.parent, 0600);
+        const auto staged =
+            entries(connection_).create_unnamed(place.parent, widest_mode ? 0600 : kPartMode);
         if (is_gone(staged.code())) return missing_upload();
         LFS_ASSIGN(file, OpenFile::adopt(connection_, staged));
     }
-    return std::unique_ptr<ObjectWriter>(
-        std::make_unique<PartWriter>(connection_, place, std::move(file), size, std::nullopt));
+    return std::unique_ptr<ObjectWriter>(std::make_unique<PartWriter>(
+        connection_, place, std::move(file), size, std::nullopt, widest_mode));
 }
 
 }  // namespace lumeofs::s3::store

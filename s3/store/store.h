@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "client/remote/remote_fs.h"
+#include "s3/store/session.h"
 #include "s3/store/types.h"
 
 namespace lumeofs::s3::store {
@@ -21,6 +21,9 @@ public:
     virtual const ObjectInfo& info() const = 0;
     // Short only at the end of the object. Errc::again: a POSIX writer has changed the file.
     virtual Result<client::ReadData> read(uint64_t offset, uint64_t length) = 0;
+    // Call it before the last bytes leave. Errc::again: the file has grown, and what was read is no
+    // longer part of it. Finding that out reads the bytes again.
+    virtual Status confirm() = 0;
 };
 
 // Receives an object or a part. Nothing is visible before commit(); destruction abandons it.
@@ -43,11 +46,14 @@ using DescribeObject =
 
 class Store {
 public:
-    // The buckets are the directories in the root of `connection`.
-    explicit Store(std::shared_ptr<client::RemoteFs> connection);
+    // `visibility` applies to the objects and uploads that it creates.
+    explicit Store(Connection connection, Visibility visibility = Visibility::inherited);
 
-    Result<std::vector<BucketInfo>> list_buckets() const;
+    Result<std::vector<BucketInfo>> list_buckets() const;  // that the user may list
     Result<BucketInfo> find_bucket(const std::string& bucket) const;
+    // Whether `other`, a connection to one bucket, has the directory that `bucket` has here.
+    Result<bool> shares_bucket(const std::string& bucket, const Connection& other) const;
+    // Only its owner has access, unless it inherits a default ACL.
     Status create_bucket(const std::string& bucket) const;
     Status remove_bucket(const std::string& bucket) const;
 
@@ -59,7 +65,12 @@ public:
                                               const std::string& key,
                                               uint64_t size,
                                               const Condition& condition) const;
-    // Keeps the ETag, and shares the data where it can. Requires: open() of this connection.
+    // The same for an object of unknown size. Its writer cannot be observed.
+    Result<std::unique_ptr<ObjectWriter>> put_at_most(const std::string& bucket,
+                                                      const std::string& key,
+                                                      uint64_t size_max) const;
+    // Keeps the ETag, and shares the data where it can. The copy's mode admits no more readers than
+    // the source's. Requires: open() of this connection.
     Result<ObjectInfo> copy(ObjectReader& source,
                             const std::string& bucket,
                             const std::string& key,
@@ -69,16 +80,24 @@ public:
     Status remove(const std::string& bucket,
                   const std::string& key,
                   const Condition& condition) const;
+    // The same in parallel, with a result for each.
+    std::vector<Status> remove_all(const std::string& bucket,
+                                   const std::vector<Removal>& removals) const;
+    // Replaces kTagsHeader, or removes it if `tags` is empty. The ETag and the time stay.
+    Status set_tags(const std::string& bucket,
+                    const std::string& key,
+                    const std::string& tags) const;
     Result<ObjectList> list(const std::string& bucket, const ListRequest& request) const;
 
     // Returns the upload's id.
     Result<std::string> start_upload(const std::string& bucket,
                                      const std::string& key,
                                      const Headers& headers) const;
-    // To copy a part, append what a reader returns: its ETag needs the data anyway.
+    // To copy a part, append what `source` returns: its ETag needs the data anyway.
     Result<std::unique_ptr<ObjectWriter>> put_part(const UploadName& upload,
                                                    uint32_t number,
-                                                   uint64_t size) const;
+                                                   uint64_t size,
+                                                   const ObjectReader* source = nullptr) const;
     Result<PartList> list_parts(const UploadName& upload, uint32_t after, uint32_t limit) const;
     // `parts` have a number and an ETag. A repeat succeeds while the object is unchanged.
     Result<ObjectInfo> complete_upload(const UploadName& upload,
@@ -93,7 +112,8 @@ public:
     Result<uint64_t> expire_uploads(int64_t before_ns) const;
 
 private:
-    std::shared_ptr<client::RemoteFs> connection_;
+    Connection connection_;
+    Visibility visibility_;
 };
 
 }  // namespace lumeofs::s3::store

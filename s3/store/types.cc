@@ -9,6 +9,11 @@ Status failure(Fault fault, std::string_view message) {
     return {static_cast<Errc>(kFirstFaultCode + static_cast<int>(fault)), message};
 }
 
+Status unmet_condition(std::string_view header) {
+    return failure(Fault::precondition_failed,
+                   "The object does not meet the condition " + std::string(header));
+}
+
 std::optional<Fault> fault_of(const Status& status) {
     const int number = static_cast<int>(status.code()) - kFirstFaultCode;
     if (number < 0 || number > UINT8_MAX) return std::nullopt;

@@ -40,13 +40,26 @@ enum class Fault : uint8_t {
 };
 Status failure(Fault fault, std::string_view message);  // the message is the Status's text()
 std::optional<Fault> fault_of(const Status& status);
+// Fault::precondition_failed. The last word of its text is `header`.
+Status unmet_condition(std::string_view header);
+
+// Who, beside its owner, may read a new object. The numbers are stored with uploads.
+enum class Visibility : uint8_t {
+    inherited = 0,   // as for any new file, but nobody more than for the version before
+    owner_only = 1,  // unless the directory has a default ACL
+    everybody = 2,   // the write fails if a directory prevents that
+};
 
 // Kept in order. The names are in lower case.
 using Headers = std::vector<std::pair<std::string, std::string>>;
 
+// The stored header with the tags of an object. Unlike the metadata, it outlives a POSIX write.
+inline constexpr const char* kTagsHeader = "x-amz-tagging";
+
 struct BucketInfo {
     std::string name;
     int64_t created_ns = 0;
+    bool may_list = true;  // only from find_bucket()
 };
 
 struct ObjectInfo {
@@ -55,7 +68,7 @@ struct ObjectInfo {
     int64_t modified_ns = 0;
     uint32_t uid = 0;
     std::string etag = {};  // without quotes, like every ETag here
-    // These two are empty in listings. A POSIX write ends both, except for content-type.
+    // These two are empty in listings. A POSIX write ends both, except for content-type and tags.
     // Anybody who may write the file can store any bytes here and in the ETag.
     Headers headers = {};
     std::vector<uint64_t> part_sizes = {};  // of a multipart object
@@ -65,6 +78,11 @@ struct ObjectInfo {
 struct Condition {
     std::optional<std::string> if_match = {};       // an ETag or "*"
     std::optional<std::string> if_none_match = {};  // the same
+};
+
+struct Removal {
+    std::string key;
+    Condition condition = {};
 };
 
 struct ListRequest {
@@ -91,6 +109,7 @@ struct UploadInfo {
     int64_t started_ns = 0;
     uint32_t uid = 0;
     Headers headers = {};  // empty in listings
+    Visibility visibility = Visibility::inherited;
 };
 struct UploadList {
     std::vector<UploadInfo> uploads;

@@ -23,6 +23,12 @@ bool is_upload_id(std::string_view id) {
     return id.size() == 32 && id.find_first_not_of("0123456789abcdef") == std::string_view::npos;
 }
 
+Status check_owner(const Connection& fs, const FoundEntry& upload) {
+    const uint32_t uid = entries(fs).uid();
+    if (upload.is_readable && (uid == upload.attr.uid || uid == 0)) return {};
+    return {Errc::acces, "The upload belongs to another user."};
+}
+
 client::SortedRange uploads_in(InodeId bucket) {
     return {
         .directory = bucket, .prefix = std::string(kUploadPrefix), .label_bytes = kKeyBytesMax + 8};
@@ -36,7 +42,9 @@ std::optional<UploadInfo> describe_upload(const FoundEntry& entry, Label label) 
                       std::move(id),
                       entry.attr.btime_ns,
                       entry.attr.uid,
-                      std::move(label.headers)};
+                      std::move(label.headers),
+                      label.numbers.empty() ? Visibility::inherited
+                                            : static_cast<Visibility>(label.numbers.front())};
 }
 
 std::optional<StoredPart> finished_part(const FoundEntry& entry) {
@@ -49,7 +57,10 @@ std::optional<StoredPart> finished_part(const FoundEntry& entry) {
                      entry.attr.size,
                      entry.attr.mtime.ns()},
                     entry};
-    if (label.kind == Label::Kind::separate_part) return part;
+    if (label.kind == Label::Kind::separate_part) {
+        if (!label.numbers.empty()) part.widest_mode = static_cast<uint32_t>(label.numbers.front());
+        return part;
+    }
     if (label.kind != Label::Kind::placed_part || label.numbers.size() != 3) return std::nullopt;
     part.info.size = label.numbers[0];
     part.data = InodeId{label.numbers[1]};
@@ -85,7 +96,7 @@ Status missing_upload() {
 std::string part_file_name(uint32_t number) { return fmt::format("{}{:05}", kPartPrefix, number); }
 
 Status end_upload(const Connection& fs, InodeId bucket, const FoundEntry& directory) {
-    if (!directory.is_readable) return Status(Errc::acces, "The upload belongs to another user.");
+    LFS_TRY(check_owner(fs, directory));
     client::Location place{bucket, directory.name};
     if (!place.name.ends_with(kEndedSuffix)) {
         place.name += kEndedSuffix;
@@ -108,7 +119,7 @@ Result<Upload> Upload::find(const Connection& fs, const UploadName& name) {
     LFS_ASSIGN(const std::vector<FoundEntry> found, find_from_root(fs, path));
     if (found.empty() || !S_ISDIR(found[0].attr.mode)) return missing_bucket();
     if (found.size() < 2) return missing_upload();
-    if (!found[1].is_readable) return Status(Errc::acces, "The upload belongs to another user.");
+    LFS_TRY(check_owner(fs, found[1]));
     const std::optional<UploadInfo> described =
         describe_upload(found[1], Label::decode(found[1].label));
     if (!described || described->key != name.key) return missing_upload();
@@ -146,18 +157,20 @@ Result<std::optional<FoundEntry>> Upload::find_data() const {
 Result<std::string> Store::start_upload(const std::string& bucket,
                                         const std::string& key,
                                         const Headers& headers) const {
-    LFS_ASSIGN(KeyPath path, KeyPath::parse(connection_, bucket, key));
+    LFS_ASSIGN(KeyPath path, KeyPath::parse(connection_, bucket, key, visibility_));
     if (path.is_directory_key()) return data_in_directory();
     LFS_TRY(path.locate());
     LFS_TRY(path.check_put({}));
+    LFS_ASSIGN(const uint32_t mode, path.upload_mode());
+    Label label{Label::Kind::upload, key, headers};
+    if (visibility_ != Visibility::inherited) label.numbers = {static_cast<uint64_t>(visibility_)};
     // The bucket's version rises with each upload, so ids sort by their start.
     const client::Attr& top = path.bucket().attr;
     std::string id = fmt::format("{:016x}{:016x}", top.version, system_random());
-    const Result<client::Attr> made =
-        entries(connection_)
-            .change({.at = {top.ino, std::string(kUploadPrefix) + id},
-                     .mode = S_IFDIR | 0700,
-                     .label = Label{Label::Kind::upload, key, headers}.encode()});
+    const Result<client::Attr> made = entries(connection_)
+                                          .change({.at = {top.ino, std::string(kUploadPrefix) + id},
+                                                   .mode = S_IFDIR | mode,
+                                                   .label = label.encode()});
     if (made.code() == Errc::acces)
         return Status(Errc::acces, "A multipart upload needs write permission on the bucket.");
     if (!made) return is_gone(made.code()) ? missing_bucket() : made.status();
@@ -190,7 +203,9 @@ Result<UploadList> Store::list_uploads(const std::string& bucket,
     std::map<std::pair<std::string, std::string>, UploadInfo> first;  // a prefix has no id
     const auto consider = [&](const FoundEntry& entry) {
         std::optional<UploadInfo> one = describe_upload(entry, Label::decode_start(entry.label));
-        if (!one || !one->key.starts_with(request.prefix)) return Status();
+        if (!one || !one->key.starts_with(request.prefix) ||
+            !check_owner(connection_, entry).is_ok())
+            return Status();
         if (std::string prefix = common_prefix(one->key, request); !prefix.empty())
             one = UploadInfo{std::move(prefix)};
         if (one->key > request.after ||
@@ -218,7 +233,6 @@ Result<uint64_t> Store::expire_uploads(int64_t before_ns) const {
         return is_failure(status.code()) ? status : Status();
     };
     const auto sweep = [&](const FoundEntry& bucket) {
-        if (!S_ISDIR(bucket.attr.mode) || !is_bucket_name(bucket.name)) return Status();
         const auto expire = [&](const FoundEntry& upload) {
             if (Label::decode_start(upload.label).kind != Label::Kind::upload ||
                 (upload.attr.mtime.ns() >= before_ns && !upload.name.ends_with(kEndedSuffix)))
@@ -229,7 +243,7 @@ Result<uint64_t> Store::expire_uploads(int64_t before_ns) const {
         };
         return only_failure(for_each_entry(connection_, uploads_in(bucket.attr.ino), expire));
     };
-    LFS_TRY(explain_lost_root(for_each_entry(connection_, {entries(connection_).root()}, sweep)));
+    LFS_TRY(for_each_bucket(connection_, sweep));
     return count;
 }
 

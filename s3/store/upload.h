@@ -10,6 +10,8 @@
 // - `data` becomes the object only if every entry is a finished slot of the object, and the
 //   directory has not changed since they were read. A writer checks after its claim that `data` is
 //   still there. So nobody writes a slot of a published object.
+// - Those who could read the finished object can read the upload, so that it does not fail their
+//   backups; nobody else can. Only its owner and root can use it.
 // Blocking; thread-compatible.
 #pragma once
 
@@ -33,6 +35,7 @@ struct StoredPart {
     FoundEntry entry;
     InodeId data = {};  // 0: the part is in its own file
     uint64_t offset = 0;
+    uint32_t widest_mode = 0777;  // of the object, because of the source of this part
 };
 struct StoredParts {
     std::map<uint32_t, StoredPart> finished;

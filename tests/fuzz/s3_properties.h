@@ -4,10 +4,13 @@
 #pragma once
 
 #include "common/base/text.h"
-#include "s3/protocol/chunked.h"
+#include "s3/calls/form_policy.h"
+#include "s3/keys/credentials_file.h"
 #include "s3/protocol/encoding.h"
+#include "s3/protocol/limits.h"
 #include "s3/protocol/metadata.h"
 #include "s3/protocol/range.h"
+#include "s3/protocol/tags.h"
 #include "s3/protocol/xml.h"
 
 namespace lumeofs::s3 {
@@ -55,7 +58,54 @@ inline Result<std::string> decode_chunks(std::string_view input, size_t piece_by
     return output;
 }
 
+// A form with the boundary B. Its file becomes the last field.
+inline Result<Fields> decode_form(std::string_view input, size_t piece_bytes) {
+    LFS_ASSIGN(FormDecoder decoder, FormDecoder::open("multipart/form-data; boundary=B"));
+    Fields fields;
+    const auto open_file = [&fields](const Form& form) {
+        fields = form.fields;
+        fields.emplace_back(form.file_name, "");
+        return Status();
+    };
+    const auto sink = [&fields](std::string_view data) {
+        fields.back().second += data;
+        return Status();
+    };
+    for (size_t at = 0; at < input.size(); at += piece_bytes)
+        LFS_TRY(decoder.add(input.substr(at, piece_bytes), open_file, sink));
+    LFS_TRY(decoder.finish());
+    return fields;
+}
+
+inline Result<FormUpload> post_form(std::string_view policy, Fields fields) {
+    fields.emplace_back("policy", to_base64(policy));
+    return admit_form({"POST", "/b", "b", "", {}, {}}, {std::move(fields), "f.png"}, kExampleTime);
+}
+
+inline void check_forms(std::string_view input) {
+    check_error(FormDecoder::open(input).status());
+    const Result<Fields> whole = decode_form(input, input.size()), bytewise = decode_form(input, 1);
+    check_error(whole.status());
+    LFS_ASSERT(whole.code() == bytewise.code() && (!whole || *whole == *bytewise));
+    if (whole) {
+        const Result<Signature> signature = parse_form_signature(*whole);
+        check_error(signature.status());
+        if (signature) LFS_ASSERT(!verify_form_signature(*whole, *signature, "unknown").is_ok());
+    }
+    const Result<FormUpload> upload = post_form(input, {{"key", "u/${filename}"}});
+    check_error(upload.status());
+    if (upload) LFS_ASSERT(upload->request.key == "u/f.png" && upload->sizes.most <= kBodyBytesMax);
+}
+
 inline void check_parsers(std::string_view input) {
+    check_forms(input);
+    for (const Result<Tags>& tags : {parse_tag_header(input), parse_tag_document(input)}) {
+        check_error(tags.status());
+        if (tags)
+            LFS_ASSERT(tags->size() <= kTagsMax && *parse_tag_header(tag_header(*tags)) == *tags);
+    }
+    if (const auto found = parse_credentials(input))
+        LFS_ASSERT(!found->secret.empty() && input.find(found->secret) != input.npos);
     check_error(check_head(input));
     check_error(parse_copy_source(input).status());
     check_error(parse_xml(input, "Delete").status());

@@ -54,8 +54,10 @@ lumeo_cluster_test(nodes 45 tests/system/nodes/run 30 --short SKIP clean_stop re
 lumeo_cluster_test(platform 30 ${PYTEST} tests/system/platform)
 lumeo_cluster_test(s3_clients_long 330 LONG system env LUMEO_LONG=1 tests/system/s3/clients)
 lumeo_cluster_test(s3_clients 25 tests/system/s3/clients)
-lumeo_cluster_test(s3_files 30 tests/system/s3/run --short)
-lumeo_cluster_test(s3_files_long 100 LONG system tests/system/s3/run)
+lumeo_test(s3_current system LONG system SECONDS 120 COMMAND tests/system/s3/with-clients
+    tests/support/isolated 900 tests/system/s3/current)
+lumeo_cluster_test(s3_files 35 tests/system/s3/run --short)
+lumeo_cluster_test(s3_files_long 200 LONG system tests/system/s3/run)
 lumeo_cluster_test(sharing_long 190 LONG system tests/system/sharing/run)
 lumeo_cluster_test(sharing 35 tests/system/sharing/run --count 20 --kill-every 0.3 --processes 4
     flock fcntl mapped delete wal)

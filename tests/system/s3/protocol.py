@@ -97,13 +97,15 @@ def a_refused_write_changes_nothing(site, bucket):
             ("x-amz-meta-a", "x" * 2048, "MetadataTooLarge"),
             ("Padding", "x" * 25_000, "RequestHeaderSectionTooLarge"),
             ("Content-Length", str(6 << 30), "EntityTooLarge"),
-            ("x-amz-acl", "public-read", "NotImplemented"),
+            ("x-amz-acl", "public-read", "AccessDenied"),
+            ("x-amz-acl", "public-read-write", "NotImplemented"),
+            ("x-amz-tagging", "a=1&a=2", "InvalidTag"),
             ("x-amz-server-side-encryption", "AES256", "NotImplemented"),
             ("x-amz-write-offset-bytes", "3", "NotImplemented"),
             ("If-Unmodified-Since", "Sat, 29 Oct 1994 19:43:31 GMT", "NotImplemented")):
         assert send_signed(site, "PUT", path, b"new", {header: value}) == code, header
     for method in "PUT", "DELETE", "POST":
-        for target in path + "?tagging", path + "?acl", f"/{bucket}?policy", path + "?versionId=1":
+        for target in path + "?retention", path + "?acl", f"/{bucket}?cors", path + "?versionId=1":
             assert send_signed(site, method, target) == "NotImplemented", (method, target)
     assert send_signed(site, "PUT", path, iter([b"new"])) == "MissingContentLength"
     # The client is still sending when this refusal arrives.
@@ -198,9 +200,90 @@ def parts_are_copied_and_have_checksums(site, bucket):
     md5, sha1 = (function(b"".join(function(part).digest() for part in data)).digest()
                  for function in (hashlib.md5, hashlib.sha1))
     assert (head["ETag"], head["ChecksumSHA1"]) == (f'"{md5.hex()}-2"', encoded(sha1) + "-2")
-    assert s3.get_object(**name, PartNumber=2)["Body"].read() == data[1]
+    part = s3.get_object(**name, PartNumber=2)
+    assert part["Body"].read() == data[1]
+    assert part["ChecksumSHA1"] == encoded(hashlib.sha1(data[1]).digest())
+
+
+def defaults_of_current_clients_pass(site, bucket):
+    s3, path = site.s3, f"/{bucket}/k"
+    for header, value in ("x-amz-object-lock-legal-hold", "OFF"), ("x-amz-acl", "private"):
+        assert send_signed(site, "PUT", path, b"data", {header: value}) == 200
+    copy = {"x-amz-copy-source": path, "x-amz-object-annotation-directive": "EXCLUDE"}
+    assert send_signed(site, "PUT", path + "2", None, copy) == 200
+    for checksum, result in ("AAAAAA%3D%3D", 200), ("AAAAAQ%3D%3D", "BadDigest"):
+        assert send_signed(site, "PUT", f"{path}?x-amz-checksum-crc32={checksum}", b"x") == result
+    name = {"Bucket": bucket, "Key": "a b"}
+    name["UploadId"] = s3.create_multipart_upload(**name)["UploadId"]
+    parts = [{"PartNumber": 1, "ETag": s3.upload_part(**name, PartNumber=1, Body=b"x")["ETag"]}]
+    done = s3.complete_multipart_upload(**name, MultipartUpload={"Parts": parts})
+    assert done["Location"] == f"{site.url}/{bucket}/a%20b"
+    found = s3.get_object_attributes(Bucket=bucket, Key="a b",
+                                     ObjectAttributes=["ETag", "ObjectParts", "ObjectSize"])
+    assert (found["ETag"], found["ObjectSize"]) == (done["ETag"].strip('"'), 1)
+    assert found["ObjectParts"]["Parts"] == [{"PartNumber": 1, "Size": 1}]
+    url = s3.generate_presigned_url("put_object", {"Bucket": bucket, "Key": "k"})
+    assert b"<Condition>If-None-Match<" in send("PUT", url, b"", {"If-None-Match": "*"})[1]
+
+
+def tags_follow_their_object(site, bucket):
+    def tags(key):
+        found = s3.get_object_tagging(Bucket=bucket, Key=key)["TagSet"]
+        return {tag["Key"]: tag["Value"] for tag in found}
+    s3, name = site.s3, {"Bucket": bucket, "Key": "k"}
+    s3.put_object(**name, Body=b"data", Tagging="a=1&b", Metadata={"m": "n"})
+    assert tags("k") == {"a": "1", "b": ""}
+    before = s3.head_object(**name)
+    s3.put_object_tagging(**name, Tagging={"TagSet": [{"Key": "<é>", "Value": "a&b=+"}]})
+    after = s3.head_object(**name)
+    assert all(before[field] == after[field] for field in ("ETag", "LastModified", "Metadata"))
+    s3.copy_object(Bucket=bucket, Key="kept", CopySource=name, MetadataDirective="REPLACE")
+    s3.copy_object(Bucket=bucket, Key="new", CopySource=name, TaggingDirective="REPLACE",
+                   Tagging="c=3")
+    pathlib.Path(site.mount, bucket, "k").write_text("changed")
+    assert tags("k") == tags("kept") == {"<é>": "a&b=+"} and tags("new") == {"c": "3"}
+    s3.delete_object_tagging(**name)
+    assert tags("k") == {} and s3.head_object(**name)["ETag"] != before["ETag"]
+
+
+def post(form, data, **changes):
+    parts = [f'name="{name}"\r\n\r\n{value}'.encode()
+             for name, value in (form["fields"] | changes).items()]
+    parts.append(b'name="file"; filename="a b"\r\n\r\n' + data)
+    body = b"".join(b"--edge\r\nContent-Disposition: form-data; %s\r\n" % part for part in parts)
+    return send("POST", form["url"], body + b"--edge--\r\n",
+                {"Content-Type": "multipart/form-data; boundary=edge"})
+
+
+def forms_and_urls_work_with_both_signatures(site, bucket):
+    file, name = pathlib.Path(site.mount, bucket, "u/a b"), {"Bucket": bucket, "Key": "é +"}
+    for version in "s3v4", "s3":
+        s3 = site.client(site.url, signature=version)
+        fields = {"success_action_status": "201", "Content-Type": "a/b"}
+        form = s3.generate_presigned_post(bucket, "u/${filename}", fields, [
+            ["content-length-range", 1, 2 << 20], *({one: fields[one]} for one in fields)])
+        for size in 1, 4096, 4097, 1 << 20, 2 << 20:
+            data = os.urandom(size)
+            status, answer = post(form, data)
+            assert (status, file.read_bytes()) == (201, data), answer
+            assert ElementTree.fromstring(answer).findtext("Location").endswith("/u/a%20b")
+        assert site.s3.head_object(Bucket=bucket, Key="u/a b")["ContentType"] == "a/b"
+        forged = encoded(base64.b64decode(form["fields"]["policy"]).replace(b'"u/"', b'""'))
+        for body, changes, code in (
+                (b"", {}, "EntityTooSmall"), (data + b"x", {}, "EntityTooLarge"),
+                (b"x", {"key": "v"}, "AccessDenied"), (b"x", {"acl": "private"}, "AccessDenied"),
+                (b"x", {"policy": forged}, "SignatureDoesNotMatch")):
+            assert post(form, body, **changes)[0] == code, code
+        assert file.read_bytes() == data
+    put = s3.generate_presigned_url("put_object", name | {"Metadata": {"a": "b"}})
+    get = s3.generate_presigned_url("get_object", name | {"ResponseContentType": "a/b; c"})
+    assert "AWSAccessKeyId=" in put and send("PUT", put, b"data")[0] == 200
+    assert send("GET", get) == (200, b"data")
+    assert site.s3.head_object(**name)["Metadata"] == {"a": "b"}
+    assert send("PUT", put, None, {"x-amz-copy-source": "a/b"})[0] == "SignatureDoesNotMatch"
 
 
 CHECKS = (reads_have_ranges_conditions_and_metadata, only_signed_requests_pass,
           a_refused_write_changes_nothing, names_stay_text, similar_names_stay_apart,
-          parts_are_copied_and_have_checksums)
+          parts_are_copied_and_have_checksums, defaults_of_current_clients_pass,
+          tags_follow_their_object, forms_and_urls_work_with_both_signatures)

@@ -5,6 +5,7 @@
 
 #include "common/base/prng.h"
 #include "s3/calls/completion.h"
+#include "s3/cors.h"
 #include "s3/protocol/body.h"
 #include "s3/protocol/limits.h"
 #include "tests/fuzz/s3_properties.h"
@@ -20,6 +21,14 @@ const std::string kPresignedHead =
     "&X-Amz-Expires=86400&X-Amz-SignedHeaders=host"
     "&X-Amz-Signature=aeeed9bbccd4d02ee5c0109b86d86835f995330da4c265957d157751f604d404\n"
     "Host:examplebucket.s3.amazonaws.com";
+// Amazon's example of Signature Version 2, which expires at kVersion2Expiry.
+constexpr int64_t kVersion2Expiry = 1'175'139'620;
+const std::string kVersion2Head =
+    "GET /photos/puppy.jpg?AWSAccessKeyId=AKIAIOSFODNN7EXAMPLE&Expires=1175139620"
+    "&Signature=NpgCjnDzrM%2BWFzoENXmpNDUsSn8%3D\nHost:johnsmith.s3.test";
+const std::string kPolicy =
+    R"({"expiration": "2013-05-24T00:00:01.000Z", "conditions": [{"bucket": "b"},)"
+    R"( ["starts-with", "$key", "u/"], ["content-length-range", 1, 9]]})";
 const std::string kChunkedHead =
     "PUT /examplebucket/chunkObject.txt\nHost:s3.amazonaws.com\nx-amz-date:20130524T000000Z\n"
     "x-amz-storage-class:REDUCED_REDUNDANCY\nContent-Encoding:aws-chunked\n"
@@ -168,17 +177,158 @@ TEST_CASE("a chunked body decodes the same in pieces of any size") {
     }
 }
 
+TEST_CASE("a URL of Signature Version 2 holds only for its time, call and headers") {
+    const auto sent = [](const std::string& from, const std::string& to, int64_t left = 1) {
+        std::string head = kVersion2Head;
+        head.replace(head.find(from), from.size(), to);
+        return outcome(receive(head, "", kVersion2Expiry - left - kExampleTime));
+    };
+    CHECK(sent("", "") == "ok");
+    CHECK(sent("", "", 0) == "AccessDenied");
+    for (const auto& [from, to] : Fields{{"GET", "PUT"},
+                                         {"puppy", "kitten"},
+                                         {"john", "jane"},
+                                         {"620", "621"},
+                                         {"?", "?tagging&"},
+                                         {"?", "?x-amz-acl=a&"},
+                                         {"?", "?response-content-type=a&"},
+                                         {"Host", "x-amz-copy-source:a/b\nHost"}})
+        CHECK_MESSAGE(sent(from, to) == "SignatureDoesNotMatch", to);
+}
+
+std::string form_part(const std::string& parameters, const std::string& content) {
+    return "--B\r\nContent-Disposition: form-data; " + parameters + "\r\n\r\n" + content + "\r\n";
+}
+
+TEST_CASE("a form decodes the same in pieces of any size, up to its limit") {
+    const std::string pieces[] = {"\r\n", "\r\n-", "\r\n--", "\r\n--b", "x--B", "\r", "data"};
+    for (uint64_t seed = 0; seed < 300; ++seed) {
+        CAPTURE(seed);
+        Prng prng(seed);
+        std::string data;
+        while (prng.chance(9, 10)) data += pieces[prng.below(std::size(pieces))];
+        const std::string form = form_part("name=\"Key\"", data) +
+                                 form_part(R"(filename="C:\a\b;name=c"; name=file)", data) +
+                                 form_part("name=key", "ignored") + "--B--\r\n";
+        CHECK(*decode_form(form, prng.between(1, 40)) == Fields{{"key", data}, {"b;name=c", data}});
+        CHECK(!decode_form(form.substr(0, prng.below(form.size() - 2)), 9));
+    }
+    const std::string large(kFormTextBytesMax, 'x'), file = form_part("name=file", large);
+    const auto decoded = [](const std::string& parts) {
+        return outcome(decode_form(parts + "--B--", 999));
+    };
+    CHECK(decoded(form_part("name=a", large.substr(200)) + file) == "ok");
+    CHECK(decoded(form_part("name=a", large) + file) == "MaxPostPreDataLengthExceededError");
+    CHECK(decoded(form_part("name=" + large, "") + file) == "MaxPostPreDataLengthExceededError");
+    CHECK(decoded(file + file) == "InvalidArgument");
+    CHECK(decoded(form_part("name=a", "") + form_part("name=A", "") + file) == "InvalidArgument");
+    CHECK(decoded(form_part("name=file", "a\r\n--Bb")) == "MalformedPOSTRequest");
+}
+
+TEST_CASE("a form needs a condition for each field, and meets them all") {
+    const auto posted = [](const std::string& from, const std::string& to, const Fields& fields) {
+        std::string policy = kPolicy;
+        return outcome(post_form(policy.replace(policy.find(from), from.size(), to), fields));
+    };
+    const Fields::value_type key{"key", "u/k"};
+    const Result<FormUpload> upload = post_form(kPolicy, {{"key", "u/${filename}"}});
+    REQUIRE(upload.is_ok());
+    CHECK(upload->request.path == "/b/u/f.png");
+    CHECK(std::pair(upload->sizes.least, upload->sizes.most) ==
+          std::pair<uint64_t, uint64_t>(1, 9));
+    CHECK(posted("", "", {{"key", "v/k"}}) == "AccessDenied");
+    CHECK(posted("", "", {key, {"acl", "public-read"}}) == "AccessDenied");
+    CHECK(posted("01.000Z", "00Z", {key}) == "AccessDenied");
+    CHECK(posted(R"("b")", R"("c")", {key}) == "AccessDenied");
+    CHECK(posted(R"({"bucket": "b"},)", "", {key}) == "AccessDenied");
+    CHECK(posted("1, 9", "-1, 9", {key}) == "InvalidPolicyDocument");
+    CHECK(posted("starts-with", "ends-with", {key}) == "InvalidPolicyDocument");
+    const std::string images = R"([["starts-with", "$Content-Type", "image/"],)";
+    CHECK(posted("[", images, {key, {"content-type", "image/png"}}) == "ok");
+    CHECK(posted("[", images, {key, {"content-type", "image/png,text/html"}}) == "AccessDenied");
+    CHECK(posted("[", images, {key, {"content-type", "image/\r\na:b"}}) == "InvalidArgument");
+}
+
+TEST_CASE("tags are accepted up to their limits") {
+    CHECK(tag_header(*parse_tag_header("b=1+%2B&a")) == "a=&b=1%20%2B");
+    for (const size_t extra : {size_t{0}, size_t{1}}) {
+        const std::string expected = extra == 0 ? "ok" : "InvalidTag";
+        std::string many;
+        for (size_t i = 0; i < kTagsMax + extra; ++i) many += std::to_string(i) + "&";
+        for (const std::string& text : {many,
+                                        repeated("é", kTagKeyCharactersMax + extra),
+                                        "a=" + repeated("é", kTagValueCharactersMax + extra)})
+            CHECK(outcome(parse_tag_header(text)) == expected);
+    }
+    for (const char* text : {"a&a", "=b", "a=%ff", "a=%0a", "a=%"})
+        CHECK(outcome(parse_tag_header(text)) == "InvalidTag");
+}
+
+TEST_CASE("an origin is allowed only by its whole pattern") {
+    const auto allows = [](const char* pattern, const std::string& origin) {
+        const Request request =
+            *parse_head("OPTIONS /\naccess-control-request-method:PUT\norigin:" + origin);
+        return Cors({parse_origin_pattern(pattern).value()}, request)
+            .answer_preflight(request)
+            .is_ok();
+    };
+    CHECK(allows("HTTPS://App.test:443/", "https://app.test"));
+    CHECK(allows("https://*.app.test", "https://a.b.app.test"));
+    CHECK(allows("*", "http://other.test:81"));
+    for (const char* origin : {"http://app.test",
+                               "https://app.test:1",
+                               "https://app.test.other",
+                               "https://myapp.test",
+                               "null"}) {
+        CHECK(!allows("https://app.test", origin));
+        CHECK(!allows("https://*.app.test", origin));
+    }
+    for (const char* text : {"app.test", "https://", "https://app.test/path", "https://*app.test"})
+        CHECK(!parse_origin_pattern(text));
+}
+
+TEST_CASE("a credentials file has the secret that its writer means, or is refused") {
+    const auto secret = [](const std::string& line) {
+        const auto found = parse_credentials("# keys\nAWS_ACCESS_KEY_ID=id\n" + line + "\n");
+        return found ? found->secret : "refused";
+    };
+    const std::string name = "AWS_SECRET_ACCESS_KEY";
+    for (const char* rest :
+         {"=a/+=#b", "='a/+=#b'", "=\"a/+=#b\" # c", " = a/+=#b\r", "=a/+=#b\t#c"})
+        CHECK_MESSAGE(secret(name + rest) == "a/+=#b", rest);
+    CHECK(secret("export " + name + "='$a \\b'") == "$a \\b");
+    for (const char* rest : {"=",
+                             "= # c",
+                             "=a b",
+                             "='a",
+                             "='a'b",
+                             "=$a",
+                             "=\"a\\b\"",
+                             "=a;",
+                             "=a'b'",
+                             "=a\nAWS_SECRET_ACCESS_KEY=b"})
+        CHECK_MESSAGE(secret(name + rest) == "refused", rest);
+}
+
 TEST_CASE("the parsers keep their properties on damaged requests") {
     const std::string samples[] = {
         kPresignedHead,
         kChunkedHead,
+        "GET /b/k?AWSAccessKeyId=a&Expires=1369353601&Signature=s&tagging&content-type=a",
+        kPolicy,
+        form_part("name=policy", "p") + form_part("name=signature", "s") +
+            form_part("name=AWSAccessKeyId", "a") + form_part("name=\"file\"; filename=f", "d") +
+            "--B--",
+        "<Tagging><TagSet><Tag><Key>a</Key><Value>&#9;b</Value></Tag></TagSet></Tagging>",
+        "a=b&c%20=%c3%a9",
+        "AWS_ACCESS_KEY_ID='a'\nexport AWS_SECRET_ACCESS_KEY=\"b\" # c",
         "GET /b/k?response-expires=a%0Ab&x-amz-meta-a=%0d\nx-amz-meta-b:c",
         "<Delete><Object><Key>a&amp;\r\xc3\xa9]]&gt;</Key></Object></Delete>",
         "3\r\nabc\r\n1\r\n\n\r\n0\r\nt:v\r\n\r\n",
         "bytes=7-49",
         "bytes=-18446744073709551615",
         "/b/k%20?versionId=null"};
-    for (uint64_t seed = 0; seed < 4'000; ++seed) {
+    for (uint64_t seed = 0; seed < 7'000; ++seed) {
         CAPTURE(seed);
         Prng prng(seed);
         const std::string& sample = samples[seed % std::size(samples)];
