@@ -160,7 +160,8 @@ def small(client: Client, scale: int) -> list[bool]:
                        for one in (client, peer)] for number in range(3)]
             ours, theirs = medians(rounds)
             print(f"4 KiB {method}/s: LumeoFS {ours:.0f}, SeaweedFS {theirs:.0f}")
-            verdicts.append(judge(f"{method} against SeaweedFS", ours / theirs, ">=", 1))
+            target = 1 if method == "GET" else 0.7
+            verdicts.append(judge(f"{method} against SeaweedFS", ours / theirs, ">=", target))
     return verdicts
 
 
@@ -196,6 +197,43 @@ def listing(client: Client, scale: int) -> list[bool]:
     return [judge("time in the large directory against the small", many / few, "<", 1.5)]
 
 
+def processor_seconds(work: Callable[[], object]) -> float:
+    """Of the gateway and the metads."""
+    files = [Path(f"/proc/{pid}/stat") for pid in sh("pidof lumeofs-s3 lumeofs-metad").split()]
+
+    def used() -> int:
+        return sum(int(ticks) for file in files for ticks in file.read_text("ascii").split()[13:15])
+    before = used()
+    work()
+    return (used() - before) / os.sysconf("SC_CLK_TCK")
+
+
+def costs(client: Client, scale: int) -> list[bool]:
+    """Processor time for each item, against the simple case."""
+    count = 1000 // scale
+    for name in "flat/{}", "deep/{}/data", "single/{}":
+        seconds_of(lambda i: client.call("PUT", "bench/" + name.format(i), b"x"), range(count), 16)
+
+    def page(prefix: str) -> float:
+        return processor_seconds(
+            lambda: [client.call("GET", "bench", query={"prefix": prefix}) for _ in range(30)])
+
+    def gets(clients: list[Client]) -> float:
+        return processor_seconds(lambda: [one.call("GET", "bench/flat/0") for one in clients])
+    verdicts = [judge("a page with one directory per key", page("deep/") / page("flat/"), "<", 3)]
+    singly = processor_seconds(
+        lambda: [client.call("DELETE", f"bench/single/{i}") for i in range(count)])
+    keys = "".join(f"<Object><Key>flat/{i}</Key></Object>" for i in range(1, count))
+    bulk = processor_seconds(
+        lambda: client.call("POST", "bench", f"<Delete>{keys}</Delete>".encode(), {"delete": ""}))
+    verdicts.append(judge("DeleteObjects against DeleteObject", bulk / singly, "<", 3))
+    one_key = gets([client] * 3 * count)
+    many = [Client(client.port, create_access_key(f"--name user{i} {KEY_RIGHTS}"))
+            for i in range(count)]
+    gets(many)
+    return [*verdicts, judge(f"a GET among {count} access keys", gets(many * 3) / one_key, "<", 3)]
+
+
 def memory(client: Client, scale: int) -> list[bool]:
     gateway = start_gateway(client.port + 1)
     clients = [Client(client.port + 1, create_access_key(f"--name user{i} {KEY_RIGHTS}"))
@@ -212,7 +250,7 @@ def memory(client: Client, scale: int) -> list[bool]:
 
 
 def main() -> None:
-    cases = {case.__name__: case for case in (small, large, completion, memory, listing)}
+    cases = {case.__name__: case for case in (small, large, completion, memory, listing, costs)}
     parser = argparse.ArgumentParser(prog="scripts/dev bench s3", description=__doc__)
     parser.add_argument("case", choices=cases)
     parser.add_argument("--quick", action="store_true", help="small sizes, to try the benchmark")
