@@ -11,6 +11,7 @@
 // A record is JSON in the attribute trusted.csi.record. It is written before the steps that it
 // announces and again after them, and each step can be repeated. So a repeated call completes an
 // interrupted one. trusted.csi.node names the node to which a single-node volume is attached.
+// trusted.csi.claim names the claim that a volume was created for; only administrators read it.
 // Blocking.
 #pragma once
 
@@ -23,6 +24,7 @@ inline constexpr const char* kSnapshotsDirectory = "/snapshots";
 inline constexpr const char* kRemovedDirectory = "/removed";
 inline constexpr const char* kCapacityDirectory = "/capacity";
 inline constexpr const char* kAttachedNodeAttribute = "trusted.csi.node";
+inline constexpr const char* kClaimAttribute = "trusted.csi.claim";
 
 // An absent volume keeps its directory for as long as that has snapshots.
 enum class RecordState : uint8_t { absent, creating, ready, deleting };

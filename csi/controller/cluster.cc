@@ -63,6 +63,7 @@ Result<std::shared_ptr<ClusterConnection>> Cluster::connect() const {
 }
 
 Result<Operation> Cluster::begin(const Call& call) {
+    if (!settings_.is_active()) return Status(Errc::unavailable, "this controller is a standby");
     const std::unique_lock lock(mutex_, std::chrono::nanoseconds(call.time_left()));
     if (!lock) return Status(Errc::unavailable, "the controller is still connecting");
     if (!connection_) {

@@ -22,6 +22,7 @@ struct ClusterSettings {
     // All three are unset for a cluster without authentication.
     std::shared_ptr<SecretStore> volume_keys, own_key_store;
     std::string own_key_name;
+    std::function<bool()> is_active = [] { return true; };  // a standby begins no operation
 };
 
 struct ClusterConnection {

@@ -13,6 +13,7 @@
 #include "common/base/quantities.h"
 #include "common/env/daemon.h"
 #include "common/env/file_system.h"
+#include "csi/controller/controller_lease.h"
 #include "csi/controller/controller_service.h"
 #include "csi/controller/kubernetes_secrets.h"
 #include "csi/controller/volume_files.h"
@@ -24,21 +25,35 @@ namespace {
 
 constexpr unsigned kControllerStopSeconds = 5;
 constexpr Nanos kRemovalPoll = 100 * kMillisecond;
+constexpr Nanos kSecretRequestTimeout = 10 * kSecond;
 
-Result<KubernetesAccess> kubernetes_access(const CommandLine& given) {
-    KubernetesAccess access{
-        given["--kube-api"],
-        given.value_or("--kube-credentials", "/var/run/secrets/kubernetes.io/serviceaccount"),
-        given["--secret-namespace"]};
-    LFS_TRY(check_id("--secret-namespace", access.secret_namespace));
+Result<KubernetesApi> kubernetes_api(const CommandLine& given, Nanos timeout) {
+    std::string url = given["--kube-api"];
     const char* host = std::getenv("KUBERNETES_SERVICE_HOST");
     const char* port = std::getenv("KUBERNETES_SERVICE_PORT");
-    if (access.url.empty() && host && port) {
+    if (url.empty() && host && port) {
         LFS_ASSIGN(const std::string name, parse_host(host));
-        access.url = fmt::format("https://{}:{}", name, port);
+        url = fmt::format("https://{}:{}", name, port);
     }
-    if (access.url.starts_with("https://")) return access;
-    return Status(Errc::config, "outside a pod, --kube-api must be https://HOST:PORT");
+    if (!url.starts_with("https://"))
+        return Status(Errc::config, "outside a pod, --kube-api must be https://HOST:PORT");
+    return KubernetesApi(
+        url,
+        given.value_or("--kube-credentials", "/var/run/secrets/kubernetes.io/serviceaccount"),
+        timeout);
+}
+
+// Null without --lease.
+Result<std::shared_ptr<ControllerLease>> controller_lease(const CommandLine& given) {
+    if (!given.has("--lease")) return std::shared_ptr<ControllerLease>();
+    const std::string text = given["--lease"];
+    const size_t slash = text.find('/');
+    if (slash == std::string::npos) return Status(Errc::config, "--lease must be NAMESPACE/NAME");
+    const std::string lease_namespace = text.substr(0, slash), name = text.substr(slash + 1);
+    LFS_TRY(check_id("the namespace in --lease", lease_namespace));
+    LFS_TRY(check_id("the name in --lease", name));
+    LFS_ASSIGN(const KubernetesApi api, kubernetes_api(given, ControllerLease::kRequestTimeout));
+    return std::make_shared<ControllerLease>(api, lease_namespace, name);
 }
 
 Result<ClusterSettings> cluster_settings(const CommandLine& given) {
@@ -61,8 +76,9 @@ Result<ClusterSettings> cluster_settings(const CommandLine& given) {
         if (given["--secret-dir"].empty()) return Status(Errc::config, "--secret-dir is empty");
         settings.volume_keys = directory_secrets(given["--secret-dir"]);
     } else {
-        LFS_ASSIGN(const KubernetesAccess access, kubernetes_access(given));
-        settings.volume_keys = kubernetes_secrets(access);
+        LFS_TRY(check_id("--secret-namespace", given["--secret-namespace"]));
+        LFS_ASSIGN(const KubernetesApi api, kubernetes_api(given, kSecretRequestTimeout));
+        settings.volume_keys = kubernetes_secrets(api, given["--secret-namespace"]);
     }
     if (const std::string file = given["--key-file"]; given.has("--key-file")) {
         settings.own_key_store = directory_secrets(parent_dir(file));
@@ -108,16 +124,28 @@ Status serve_controller(const CommandLine& given) {
     if (interval < kRemovalPoll || interval > kHour)
         return Status(Errc::config, "--interval must be from 100ms to 1h");
     if (!given.has("--endpoint")) return Status(Errc::config, "--endpoint is required");
-    LFS_ASSIGN(const ClusterSettings settings, cluster_settings(given));
+    LFS_ASSIGN(ClusterSettings settings, cluster_settings(given));
+    // Declared first, so that it is released after the last operation.
+    LFS_ASSIGN(const auto lease, controller_lease(given));
+    std::optional<PeriodicTask> election;
+    if (lease) {
+        settings.is_active = [&lease] { return lease->is_held(); };
+        election.emplace("leader election", kSecond, [&lease]() -> Result<Nanos> {
+            LFS_TRY(lease->step());
+            return ControllerLease::kStepInterval;
+        });
+    }
     Cluster cluster(settings);
     ControllerService service(cluster);
     Server server;
-    LFS_TRY(add_identity(server, given.value_or("--driver-name", kDefaultDriverName)));
+    LFS_TRY(add_identity(
+        server, given.value_or("--driver-name", kDefaultDriverName), settings.is_active));
     service.add_to(server);
     LFS_TRY(server.start({given["--endpoint"]}));
     LFS_LOG(info, "the controller listens at {}", given["--endpoint"]);
 
     const PeriodicTask rotation("renewing keys", interval, [&]() -> Result<Nanos> {
+        if (!settings.is_active()) return interval;
         LFS_TRY(cluster.refresh_own_key(Call::lasting(kHour)));
         LFS_ASSIGN(const Operation op, cluster.begin(Call::lasting(kHour)));
         LFS_TRY(reissue_volume_keys(op));
@@ -125,6 +153,7 @@ Status serve_controller(const CommandLine& given) {
     });
     TreeRemover remover;
     const PeriodicTask removal("removing deleted volumes", interval, [&]() -> Result<Nanos> {
+        if (!settings.is_active()) return interval;
         LFS_ASSIGN(const Operation op, cluster.begin(Call::lasting(kHour)));
         LFS_ASSIGN(const bool is_busy, remover.advance(op));
         return is_busy ? kRemovalPoll : interval;
@@ -149,6 +178,7 @@ CommandSyntax controller_command() {
              {"--key-file=FILE", "The same in a file, which a rotation rewrites"},
              {"--secret-namespace=NAME", "Kubernetes namespace for the keys of volumes"},
              {"--secret-dir=DIR", "Write those keys to files instead"},
+             {"--lease=NAMESPACE/NAME", "Elect one of several controllers with this Lease"},
              {"--kube-api=URL", "The API server (default: that of the pod)"},
              {"--kube-credentials=DIR", "Directory with token and ca.crt (default: the pod's)"},
              {"--interval=TIME", "Between checks for old keys and deleted files (default: 5s)"},

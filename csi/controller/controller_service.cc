@@ -28,6 +28,8 @@ Status describe_volume(const Operation& op, const VolumeRecord& volume, v1::Volu
         fmt::format("{}:{}", fmt::join(op.connection->admin.metads(), ","), volume.mount_path);
     context[kProvisionedKey] = "true";
     if (volume.shows_snapshot) context[kReadOnlyKey] = "true";
+    if (const std::string value = volume.request[kApplyFsGroupKey].text(); !value.empty())
+        context[kApplyFsGroupKey] = value;
     if (const std::string id = volume.request["source_snapshot"].text(); !id.empty())
         out->mutable_content_source()->mutable_snapshot()->set_snapshot_id(id);
     if (const std::string id = volume.request["source_volume"].text(); !id.empty())
@@ -131,7 +133,10 @@ Result<v1::ControllerPublishVolumeResponse> ControllerService::publish(
     const v1::VolumeCapability& capability = request.volume_capability();
     LFS_TRY(check_capability(capability));
     v1::ControllerPublishVolumeResponse reply;
-    if (!is_single_node(capability)) (*reply.mutable_publish_context())[kSharedKey] = "true";
+    if (!is_single_node(capability)) {
+        (*reply.mutable_publish_context())[kSharedKey] = "true";
+        if (!is_read_only(capability)) (*reply.mutable_publish_context())[kWritableKey] = "true";
+    }
     if (is_static_volume(request.volume_context())) return reply;
     LFS_ASSIGN(const Operation op, cluster_.begin(call));
     LFS_TRY(attach_volume(op,
@@ -144,7 +149,10 @@ Result<v1::ControllerPublishVolumeResponse> ControllerService::publish(
 
 Result<v1::ControllerUnpublishVolumeResponse> ControllerService::unpublish(
     const v1::ControllerUnpublishVolumeRequest& request, const Call& call) {
-    LFS_TRY(check_id("volume_id", request.volume_id()));
+    if (request.volume_id().empty()) return Status(Errc::inval, "volume_id is required");
+    // A malformed ID was never attached, and the attacher keeps its finalizers until this succeeds.
+    if (!check_id("volume_id", request.volume_id()).is_ok())
+        return v1::ControllerUnpublishVolumeResponse();
     LFS_ASSIGN(const Operation op, cluster_.begin(call));
     LFS_TRY(detach_volume(op, request.volume_id(), request.node_id()));
     return v1::ControllerUnpublishVolumeResponse();

@@ -1,18 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// A SecretStore on the Secrets of one Kubernetes namespace, through libcurl.
+// A SecretStore on the Secrets of one Kubernetes namespace.
 #pragma once
 
+#include "csi/controller/kubernetes_api.h"
 #include "csi/controller/secret_store.h"
 
 namespace lumeofs::csi {
 
-struct KubernetesAccess {
-    std::string url;          // https://HOST:PORT
-    std::string credentials;  // a directory with `token` and `ca.crt`, read for each request
-    std::string secret_namespace;
-};
-
-// Call it before any thread starts.
-std::unique_ptr<SecretStore> kubernetes_secrets(const KubernetesAccess& access);
+std::unique_ptr<SecretStore> kubernetes_secrets(const KubernetesApi& api,
+                                                const std::string& secret_namespace);
 
 }  // namespace lumeofs::csi

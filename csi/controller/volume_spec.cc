@@ -26,6 +26,27 @@ Status parse_rule(const ClassParameters::value_type& parameter,
     return {};
 }
 
+// CSI has no single mode for ReadWriteOnce with ReadOnlyMany, so the attacher rejects that pair.
+Status check_attachable(const v1::CreateVolumeRequest& request) {
+    const auto has = [&request](bool single_node, bool read_only) {
+        return std::ranges::any_of(request.volume_capabilities(), [=](const auto& capability) {
+            return is_single_node(capability) == single_node &&
+                   is_read_only(capability) == read_only;
+        });
+    };
+    if (!has(true, false) || !has(false, true) || has(false, false)) return {};
+    return Status(Errc::inval,
+                  "Kubernetes cannot attach a volume that is both ReadWriteOnce and ReadOnlyMany: "
+                  "use ReadWriteMany");
+}
+
+std::string claim_of(const ClassParameters& parameters) {
+    const std::string name = map_value(parameters, "csi.storage.k8s.io/pvc/name");
+    if (name.empty()) return "";
+    return excerpt(map_value(parameters, "csi.storage.k8s.io/pvc/namespace")) + "/" +
+           excerpt(name, kRequestNameBytesMax);
+}
+
 }  // namespace
 
 Result<VolumeRules> VolumeRules::parse(const ClassParameters& parameters) {
@@ -37,10 +58,13 @@ Result<VolumeRules> VolumeRules::parse(const ClassParameters& parameters) {
             LFS_TRY(parse_rule(parameter, kQuotaInodesName, &rules.inodes));
         } else if (parameter.first == "trash") {
             LFS_TRY(parse_rule(parameter, kTrashName, &rules.trash));
+        } else if (parameter.first == kApplyFsGroupKey) {
+            LFS_ASSIGN(const bool applies, parse_boolean(kApplyFsGroupKey, parameter.second));
+            rules.apply_fs_group = applies ? "true" : "false";
         } else if (!is_kubernetes_parameter(parameter.first)) {
             return Status(Errc::inval,
                           "unknown parameter '" + excerpt(parameter.first) +
-                              "': expected policy, inodes or trash");
+                              "': expected policy, inodes, trash or applyFsGroup");
         }
     }
     return rules;
@@ -73,6 +97,8 @@ Result<VolumeSpec> VolumeSpec::parse(const v1::CreateVolumeRequest& request) {
         LFS_TRY(check_capability(capability));
         spec.is_read_only = spec.is_read_only && csi::is_read_only(capability);
     }
+    LFS_TRY(check_attachable(request));
+    spec.claim = claim_of(request.parameters());
     if (!request.mutable_parameters().empty())
         return Status(Errc::inval, "a VolumeAttributesClass is not supported");
     LFS_ASSIGN(spec.size, SizeRange::parse(request.capacity_range()));
@@ -92,6 +118,7 @@ Json VolumeSpec::identity() const {
                               {"policy", rules.policy},
                               {"inodes", rules.inodes},
                               {"trash", rules.trash},
+                              {kApplyFsGroupKey, rules.apply_fs_group},
                               {"source_snapshot", source_snapshot},
                               {"source_volume", source_volume}}) {
         if (!field.second.empty()) json.set(field.first, field.second);

@@ -7,13 +7,14 @@
 
 namespace lumeofs::csi {
 
-using ClassParameters = google::protobuf::Map<std::string, std::string>;
+using ClassParameters = StringMap;
 
 // The parameters of a StorageClass, as values of lumeofs.* attributes. Empty: not given.
 struct VolumeRules {
     static Result<VolumeRules> parse(const ClassParameters& parameters);
 
     std::string policy, inodes, trash;
+    std::string apply_fs_group;  // for the volume's context instead
 };
 
 struct SizeRange {
@@ -32,6 +33,7 @@ struct VolumeSpec {
     Json identity() const;
 
     std::string name, id;
+    std::string claim;  // NAMESPACE/NAME, if the provisioner passes it
     SizeRange size;
     VolumeRules rules;
     std::string source_snapshot, source_volume;

@@ -67,6 +67,7 @@ Status build_volume(const Operation& op, const VolumeSpec& spec, VolumeRecord& v
         LFS_ASSIGN(const auto held, op.lock("directory", volume.id));
         LFS_TRY(volume.save(op.fs()));
     }
+    LFS_TRY(set_rule(kClaimAttribute, spec.claim));
     LFS_TRY(set_rule(kPolicyName, spec.rules.policy));
     // The trash is outside the quota, so it is not inherited.
     LFS_TRY(set_rule(kTrashName, spec.rules.trash.empty() ? "0" : spec.rules.trash));

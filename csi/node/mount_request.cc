@@ -53,37 +53,58 @@ Status check_mount_options(const std::string& list) {
     return {};
 }
 
+// The last of two opposite options counts.
+bool has_option(const MountRequest& request, std::string_view option, std::string_view opposite) {
+    bool is_set = false;
+    for (const std::string& one : single_options(request.options))
+        is_set = one == option || (is_set && one != opposite);
+    return is_set;
+}
+
 }  // namespace
 
 Result<MountRequest> mount_request(const v1::NodeStageVolumeRequest& request,
                                    const std::string& path) {
-    const auto attribute = [&context = request.volume_context()](const char* key) {
-        const auto found = context.find(key);
-        return found == context.end() ? "" : found->second;
-    };
-    const std::string source = attribute(kSourceKey);
+    const std::string source = map_value(request.volume_context(), kSourceKey);
     if (source.empty() || !suits_command_line(source))
         return Status(Errc::inval, "the volume attribute `source` must be HOST[,HOST...]:/PATH");
     if (const auto parsed = parse_source(source); !parsed)
         return Status(Errc::inval, parsed.status().text())
             .with_context("the volume attribute `source`");
     const v1::VolumeCapability& capability = request.volume_capability();
-    const auto shared = request.publish_context().find(kSharedKey);
-    const bool is_shared = shared != request.publish_context().end() && shared->second == "true";
+    const bool is_shared = map_value(request.publish_context(), kSharedKey) == "true";
+    const bool has_wider_mode =
+        is_read_only(capability) && map_value(request.publish_context(), kWritableKey) == "true";
     std::string options = "allow_other";
     if (is_single_node(capability) && !is_shared) options += ",sole_writer";
     for (const std::string& flag : capability.mount().mount_flags()) options += "," + flag;
     LFS_TRY(check_mount_options(options));
-    if (is_read_only(capability) || attribute(kReadOnlyKey) == "true") options += ",ro";
-    return MountRequest{source, path, options};
+    if ((is_read_only(capability) && !has_wider_mode) ||
+        map_value(request.volume_context(), kReadOnlyKey) == "true")
+        options += ",ro";
+    return MountRequest{source, path, options, has_wider_mode};
 }
 
-Result<std::string> volume_key(const v1::NodeStageVolumeRequest& request) {
-    if (request.secrets().empty()) return std::string();
-    const auto found = request.secrets().find(kSecretKey);
-    if (found == request.secrets().end() || found->second.size() > 4 * kMountTextMax)
-        return Status(Errc::inval, "the node-stage secret must have the volume's key as `key`");
+bool is_compatible(const MountRequest& staged, const MountRequest& wanted) {
+    const auto agree = [&](std::string_view option, std::string_view opposite) {
+        return has_option(staged, option, opposite) == has_option(wanted, option, opposite);
+    };
+    return staged.source == wanted.source && agree("ro", "rw") &&
+           agree("sole_writer", "nosole_writer");
+}
+
+Result<std::string> volume_key(const StringMap& secrets) {
+    if (secrets.empty()) return std::string();
+    const auto found = secrets.find(kSecretKey);
+    if (found == secrets.end() || found->second.size() > 4 * kMountTextMax)
+        return Status(Errc::inval, "the volume's Secret must have its key as `key`");
     return found->second;
+}
+
+Result<bool> applies_fs_group(const StringMap& volume_context) {
+    if (!volume_context.contains(kApplyFsGroupKey)) return volume_context.contains(kProvisionedKey);
+    return parse_boolean("the volume attribute `applyFsGroup`",
+                         map_value(volume_context, kApplyFsGroupKey));
 }
 
 std::string without_option_values(std::string message, const std::string& options) {

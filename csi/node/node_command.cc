@@ -69,8 +69,9 @@ Status run_node_plugin(const CommandLine& given,
     server.add(service + "NotifyRegistrationStatus", &registration, &KubeletRegistration::notify);
     const std::string registry =
         given.value_or("--kubelet-dir", "/var/lib/kubelet") + "/plugins_registry/";
-    LFS_TRY(server.start(
-        {given.value_or("--endpoint", registry + registration.driver_name + ".sock")}));
+    std::vector<std::string> sockets = given.all("--probe-socket");
+    sockets.push_back(given.value_or("--endpoint", registry + registration.driver_name + ".sock"));
+    LFS_TRY(server.start(sockets));
     std::jthread idle_watch([&node](const std::stop_token& stop) {
         for (; !stop.stop_requested(); poll(nullptr, 0, kIdleScanMs)) node.unmount_idle_volumes();
     });
@@ -108,6 +109,7 @@ std::vector<CommandSyntax> node_commands() {
              {{"--node-id=NAME", "The node's name"},
               {"--kubelet-dir=DIR", "The kubelet's root directory (default /var/lib/kubelet)"},
               {"--endpoint=SOCKET", "Listen here instead of in the kubelet's plugins_registry"},
+              {"--probe-socket=SOCKET", "Also listen here, where no successor replaces the socket"},
               {"--driver-name=NAME",
                std::string("The driver's name (default ") + kDefaultDriverName + ")"},
               state_dir}},

@@ -39,6 +39,18 @@ Status check_not_mounting(const StagedVolume& volume) {
     return {Errc::busy, "an earlier plugin is still mounting volume " + volume.id()};
 }
 
+Status keep_for_its_pods(const std::string& id,
+                         const MountRequest& staged,
+                         const MountRequest& wanted) {
+    if (!is_compatible(staged, wanted)) {
+        return {Errc::exist,
+                "pods on this node use volume " + id +
+                    " with another source, access mode, `ro` or `sole_writer`; delete them first"};
+    }
+    LFS_LOG(warn, "volume {} keeps its earlier mount options while pods on this node use it", id);
+    return {};
+}
+
 }  // namespace
 
 void NodeService::add_to(Server& server) {
@@ -59,10 +71,10 @@ bool NodeService::is_dead(const StagedVolume& volume, const Call& call) {
     return !figures && figures.status().code() == Errc::disconnected;
 }
 
-bool NodeService::is_refused(const StagedVolume& volume, const Call& call) {
+std::string NodeService::refusal_of(const StagedVolume& volume, const Call& call) {
     const Result<Json> figures =
         calls_.figures(volume.request().path, part_of(call, kMountAnswerPatience));
-    return figures && !(*figures)["refusal"].is_null();
+    return figures ? (*figures)["refusal"].text() : "";
 }
 
 // A key changes by rotation, or because the volume has been on another node meanwhile.
@@ -98,7 +110,7 @@ Result<v1::NodeStageVolumeResponse> NodeService::stage(const v1::NodeStageVolume
                mount_point_of("staging_target_path", request.staging_target_path()));
     LFS_TRY(check_capability(request.volume_capability()));
     LFS_ASSIGN(const MountRequest wanted, mount_request(request, path));
-    LFS_ASSIGN(const std::string key, volume_key(request));
+    LFS_ASSIGN(const std::string key, volume_key(request.secrets()));
     LFS_ASSIGN(const auto volume_lock, locks_.try_lock(request.volume_id()));
     LFS_ASSIGN(const auto path_lock, locks_.try_lock(path));
     LFS_TRY(check_no_other_volume(request.volume_id(), path));
@@ -116,16 +128,21 @@ Status NodeService::ensure_mounted(const std::string& id,
         const MountRequest staged = known->request();
         LFS_ASSIGN(const bool is_obsolete,
                    is_dead(*known, call) ? Result<bool>(true) : is_fenced(*known, key, call));
-        if (!is_obsolete) {
-            if (staged == wanted) return {};
-            if (staged.path != wanted.path)
-                return {Errc::conflict, "volume " + id + " is staged at " + staged.path};
-            return {Errc::exist,
-                    "volume " + id + " is staged with another source, access mode or options"};
+        if (is_obsolete) {
+            LFS_TRY(check_no_other_volume(id, staged.path));
+            LFS_TRY(unmount_lumeofs(staged.path, true));
+            known->remove();
+        } else if (staged == wanted) {
+            return {};
+        } else if (staged.path != wanted.path) {
+            return {Errc::conflict, "volume " + id + " is staged at " + staged.path};
+        } else {
+            // A restarted kubelet stages with the PersistentVolume's present options, and does not
+            // unstage while a pod waits.
+            const auto top = mounted_on(staged.path);
+            if (top && !bind_mount_of(*top).empty()) return keep_for_its_pods(id, staged, wanted);
+            LFS_TRY(discard(*known, staged.path, call));
         }
-        LFS_TRY(check_no_other_volume(id, staged.path));
-        LFS_TRY(unmount_lumeofs(staged.path, true));
-        known->remove();
     }
     LFS_ASSIGN(const StagedVolume volume, StagedVolume::create(state_dir_, id, wanted, key));
     Status mounted = mount(volume, call);
@@ -143,15 +160,31 @@ Status NodeService::mount(const StagedVolume& volume, const Call& call) {
 }
 
 // The kubelet does not stage a volume again while any pod still has it.
-Status NodeService::revive(StagedVolume& volume, const Call& call) {
-    if (!is_dead(volume, call)) return {};
-    LFS_ASSIGN(const auto lock, locks_.try_lock(volume.id()));
-    if (!is_dead(volume, call)) return {};
+Status NodeService::revive(StagedVolume& volume, const std::string& key, const Call& call) {
+    if (!is_dead(volume, call) && refusal_of(volume, call).empty()) return {};
+    const std::string id = volume.id();
+    LFS_ASSIGN(const auto lock, locks_.try_lock(id));
+    const bool has_new_key = !key.empty() && key != volume.key();
+    if (!is_dead(volume, call)) {
+        const std::string refusal = refusal_of(volume, call);
+        if (refusal.empty()) return {};
+        // The mount keeps its unwritten changes, since an administrator may end the refusal.
+        if (!has_new_key) {
+            return {Errc::conflict,
+                    "the cluster refuses the mount of volume " + id + ": " + refusal +
+                        "; put a valid key into its Secret" +
+                        (key.empty() ? ", and delete all its pods on this node" : "")};
+        }
+    }
     LFS_TRY(check_not_mounting(volume));
     LFS_TRY(volume.renew());  // it fails if another call was faster
-    LFS_LOG(
-        warn, "the mount of volume {} has ended, and is mounted again for new pods", volume.id());
-    LFS_TRY(unmount_lumeofs(volume.request().path, true));
+    LFS_LOG(warn, "the mount of volume {} is dead or refused, and is replaced for new pods", id);
+    const MountRequest request = volume.request();
+    LFS_TRY(unmount_lumeofs(request.path, true));
+    if (has_new_key) {
+        volume.remove();  // the guards of a refused mount still have this directory open
+        LFS_ASSIGN(volume, StagedVolume::create(state_dir_, id, request, key));
+    }
     return mount(volume, call);
 }
 
@@ -161,7 +194,8 @@ Status NodeService::write_back(const StagedVolume& volume, const Call& call) {
     for (;;) {
         Status synced = calls_.sync(path, part_of(call, kMountAnswerPatience));
         if (synced.code() != Errc::timeout && synced.code() != Errc::timedout) return synced;
-        if (is_refused(volume, call)) return {Errc::io, "the cluster refuses the mount's key"};
+        if (!refusal_of(volume, call).empty())
+            return {Errc::io, "the cluster refuses the mount's key"};
         if (call.time_left() < kMountAnswerPatience) return {Errc::timeout, synced.text()};
     }
 }
@@ -186,6 +220,15 @@ Status NodeService::unmount(const StagedVolume& volume,
          volume.has_guard() && wait.time_left() > 0;)
         poll(nullptr, 0, 5);
     return {};
+}
+
+Status NodeService::discard(const StagedVolume& volume, const std::string& path, const Call& call) {
+    Status written;
+    LFS_TRY(unmount(volume, path, call, &written));
+    volume.remove();
+    if (written.is_ok()) return {};
+    return Status(Errc::io, written.text())
+        .with_context("volume " + volume.id() + " is unmounted, but unsynced changes are lost");
 }
 
 void NodeService::unmount_idle_volumes() {
@@ -225,12 +268,8 @@ Result<v1::NodeUnstageVolumeResponse> NodeService::unstage(
     if (!volume || (!staged_at.empty() && staged_at != path))
         return v1::NodeUnstageVolumeResponse();
     LFS_ASSIGN(const auto in_use, volume->use());
-    Status written;
-    LFS_TRY(unmount(*volume, path, call, &written));
-    volume->remove();
-    if (written.is_ok()) return v1::NodeUnstageVolumeResponse();
-    return Status(Errc::io, written.text())
-        .with_context("volume " + id + " is unmounted, but unsynced changes are lost");
+    LFS_TRY(discard(*volume, path, call));
+    return v1::NodeUnstageVolumeResponse();
 }
 
 // --- publishing
@@ -243,6 +282,8 @@ Result<v1::NodePublishVolumeResponse> NodeService::publish(
     LFS_ASSIGN(const std::string target, mount_point_of("target_path", request.target_path()));
     LFS_TRY(check_capability(capability));
     LFS_ASSIGN(const auto group, parse_volume_group(capability.mount().volume_mount_group()));
+    LFS_ASSIGN(const bool applies_group, applies_fs_group(request.volume_context()));
+    LFS_ASSIGN(const std::string key, volume_key(request.secrets()));
     if (request.staging_target_path().empty())
         return Status(Errc::conflict, "staging_target_path is required");
     LFS_ASSIGN(const std::string path,
@@ -259,10 +300,11 @@ Result<v1::NodePublishVolumeResponse> NodeService::publish(
     if (!volume || volume->request().path != path) return not_staged;
     LFS_TRY(check_no_other_volume(id, target));
     LFS_ASSIGN(const auto in_use, volume->use());
-    LFS_TRY(revive(*volume, call));
+    LFS_TRY(revive(*volume, key, call));
     const auto staged = mounted_on(path);
     if (!staged || staged->type != kMountType) return not_staged;
-    const bool read_only = request.readonly() || is_read_only(capability) || is_read_only(*staged);
+    const bool read_only = request.readonly() || is_read_only(*staged) ||
+                           (is_read_only(capability) && !volume->request().has_wider_mode);
     if (const auto top = mounted_on(target); top && top->device == staged->device) {
         if (is_read_only(*top) == read_only) return v1::NodePublishVolumeResponse();
         return Status(Errc::exist, target + " is published with another value of readonly");
@@ -270,7 +312,8 @@ Result<v1::NodePublishVolumeResponse> NodeService::publish(
     if (const std::string user = is_exclusive ? bind_mount_of(*staged) : ""; !user.empty())
         return Status(Errc::conflict,
                       "volume " + id + " allows one pod, and is published at " + user);
-    if (group && !read_only) LFS_TRY(calls_.set_group(path, *group, part_of(call)));
+    if (group && applies_group && !read_only)
+        LFS_TRY(calls_.set_group(path, *group, part_of(call)));
     LFS_TRY(unmount_lumeofs(target, false));  // of a mount that has died
     LFS_TRY(create_mount_point(target));
     LFS_TRY(bind_mount(path, target, read_only));

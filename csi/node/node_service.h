@@ -45,10 +45,14 @@ private:
                    const std::string& path,
                    const Call& call,
                    Status* written);
-    Status revive(StagedVolume& volume, const Call& call);
+    // Also removes the record. The loss of unsynced changes is an error, but only once.
+    Status discard(const StagedVolume& volume, const std::string& path, const Call& call);
+    // `key` is that of a node-publish Secret, or empty.
+    Status revive(StagedVolume& volume, const std::string& key, const Call& call);
     Status write_back(const StagedVolume& volume, const Call& call);
     bool is_dead(const StagedVolume& volume, const Call& call);
-    bool is_refused(const StagedVolume& volume, const Call& call);  // by the cluster
+    // Why the cluster refuses the mount, or "".
+    std::string refusal_of(const StagedVolume& volume, const Call& call);
     Result<bool> is_fenced(const StagedVolume& volume,
                            const std::string& new_key,
                            const Call& call);

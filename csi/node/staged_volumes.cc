@@ -56,8 +56,10 @@ Result<StagedVolume> StagedVolume::create(const std::string& state_dir,
     StagedVolume made(fmt::format("{}/{}+{:x}", state_dir, id, system_random()));
     if (mkdir(made.directory_.c_str(), 0700) != 0)
         return system_failure("create " + made.directory_);
-    const Json record = {
-        {"source", request.source}, {"path", request.path}, {"options", request.options}};
+    const Json record = {{"source", request.source},
+                         {"path", request.path},
+                         {"options", request.options},
+                         {"has_wider_mode", request.has_wider_mode}};
     Status status = create_private_file(made.directory_ + "/" + kVolumeKeyFile, key);
     if (status.is_ok())
         status = create_private_file(made.directory_ + "/" + kMountFile, record.compact());
@@ -99,7 +101,10 @@ std::string StagedVolume::read(const char* name) const {
 
 MountRequest StagedVolume::request() const {
     const Json record = Json::parse(read(kMountFile));
-    return {record["source"].text(), record["path"].text(), record["options"].text()};
+    return {record["source"].text(),
+            record["path"].text(),
+            record["options"].text(),
+            record["has_wider_mode"].flag()};
 }
 
 std::string StagedVolume::key() const { return read(kVolumeKeyFile); }
@@ -131,6 +136,14 @@ Status StagedVolume::failure() const {
     if (code == Errc::ok) return {Errc::io, "lumeofs-fuse has exited; see the node plugin's log"};
     const std::string text =
         without_option_values(report.substr(report.find(' ') + 1), request().options);
+    if (code == Errc::acces && key().empty()) {
+        // The client's own advice is for hosts.
+        return {code,
+                text.substr(0, text.find(": lumeofs join")) +
+                    "; the PersistentVolume has no nodeStageSecretRef, which a StorageClass sets "
+                    "with csi.storage.k8s.io/node-stage-secret-name and "
+                    "csi.storage.k8s.io/node-stage-secret-namespace"};
+    }
     if (code == Errc::noent || code == Errc::notdir) return {Errc::not_found, text};
     return {code == Errc::timedout ? Errc::unavailable : code, text};
 }

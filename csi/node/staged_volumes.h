@@ -3,7 +3,8 @@
 //
 // Each mount has a directory VOLUME+RANDOM, so a new one never meets the guards of an earlier one.
 // It holds the guards' files (common/admin/shared_mount.h), the key, and mount.json with `source`,
-// `path` and `options`. No guard starts before these are complete. Other releases read them too.
+// `path`, `options` and, optionally, `has_wider_mode`. No guard starts before these are complete.
+// Other releases read them too.
 // The modification time of mount.json is the mount's last use, and its flock protects a use.
 // Thread-safe: all state is in the files.
 #pragma once

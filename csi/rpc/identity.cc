@@ -8,8 +8,16 @@
 #include "csi/rpc/requests.h"
 
 namespace lumeofs::csi {
+namespace {
 
-Status add_identity(Server& server, const std::string& driver_name) {
+constexpr Nanos kActivationPoll = 200 * kMillisecond;
+constexpr Nanos kResponsePatience = 5 * kSecond;
+
+}  // namespace
+
+Status add_identity(Server& server,
+                    const std::string& driver_name,
+                    const std::function<bool()>& is_active) {
     const auto is_alnum = [](char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0; };
     const auto is_plain = [&](char c) { return is_alnum(c) || c == '.' || c == '-'; };
     if (driver_name.empty() || driver_name.size() > 63 || !is_alnum(driver_name.front()) ||
@@ -35,11 +43,19 @@ Status add_identity(Server& server, const std::string& driver_name) {
         v1::PluginCapability::VolumeExpansion::ONLINE);
     add("GetPluginCapabilities", offered);
 
-    // A failed probe restarts the plugin, which would not end an outage of the cluster.
-    v1::ProbeResponse probe;
-    probe.mutable_ready()->set_value(true);
-    add("Probe", probe);
+    // The answer waits, because a sidecar logs each one and asks again after a second.
+    server.add_raw("/csi.v1.Identity/Probe", [is_active](const std::string&, const Call& call) {
+        while (!is_active() && call.pause(kActivationPoll)) {
+        }
+        v1::ProbeResponse probe;
+        probe.mutable_ready()->set_value(is_active());
+        return probe.SerializeAsString();
+    });
     return {};
+}
+
+Status check_responds(const std::string& socket) {
+    return call_socket(socket, "/csi.v1.Identity/GetPluginInfo", Call::lasting(kResponsePatience));
 }
 
 }  // namespace lumeofs::csi

@@ -37,6 +37,21 @@ Status check_capability(const v1::VolumeCapability& capability) {
     return Status(Errc::inval, "fsType must be empty or lumeofs, not '" + excerpt(type) + "'");
 }
 
+Result<bool> parse_boolean(std::string_view field, std::string_view text) {
+    const auto is = [text](std::string_view word) {
+        return std::ranges::equal(
+            text, word, [](unsigned char c, char lower) { return std::tolower(c) == lower; });
+    };
+    if (is("true") || is("false")) return is("true");
+    return Status(Errc::inval,
+                  fmt::format("{} must be true or false, not '{}'", field, excerpt(text)));
+}
+
+std::string map_value(const StringMap& map, const std::string& key) {
+    const auto found = map.find(key);
+    return found == map.end() ? "" : found->second;
+}
+
 bool is_single_node(const v1::VolumeCapability& capability) {
     using Access = v1::VolumeCapability::AccessMode;
     const Access::Mode mode = capability.access_mode().mode();

@@ -2,7 +2,10 @@
 #include "csi/rpc/server.h"
 
 #include <grpcpp/alarm.h>
+#include <grpcpp/create_channel.h>
 #include <grpcpp/generic/async_generic_service.h>
+#include <grpcpp/generic/generic_stub.h>
+#include <grpcpp/security/credentials.h>
 #include <grpcpp/security/server_credentials.h>
 #include <grpcpp/server_builder.h>
 #include <sys/stat.h>
@@ -162,6 +165,25 @@ bool may_be_in_progress(Errc code) {
 
 std::string public_text(const Status& status) {
     return excerpt(without_keys(status.to_string()), kStatusTextMax);
+}
+
+Status call_socket(const std::string& socket, const std::string& method, const Call& call) {
+    LFS_ASSIGN(const SocketNames names, socket_names(socket));
+    grpc::GenericStub stub(
+        grpc::CreateChannel("unix:" + names.path, grpc::InsecureChannelCredentials()));
+    grpc::CompletionQueue queue;
+    grpc::ClientContext context;
+    context.set_deadline(grpc_time(call));
+    const grpc::Slice empty;
+    grpc::ByteBuffer request(&empty, 1), reply;
+    grpc::Status status;
+    const auto pending = stub.PrepareUnaryCall(&context, method, request, &queue);
+    pending->StartCall();
+    pending->Finish(&reply, &status, &queue);
+    void* tag = nullptr;
+    bool has_ended = false;
+    if (queue.Next(&tag, &has_ended) && has_ended && status.ok()) return {};
+    return Status(Errc::unavailable, names.path + " does not respond: " + status.error_message());
 }
 
 class Server::Running final : public grpc::CallbackGenericService {

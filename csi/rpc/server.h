@@ -39,6 +39,8 @@ inline Status to_be_repeated(const Status& status) {
 }
 // One printable line without keys, for a reply or the log.
 std::string public_text(const Status& status);
+// Calls a method with an empty request, and discards the reply.
+Status call_socket(const std::string& socket, const std::string& method, const Call& call);
 
 class Server {
 public:

@@ -76,7 +76,7 @@ def start_plugin(client, *arguments, **environment):
     with open("/var/log/lumeofs/csi.log", "a") as log:
         process = subprocess.Popen(["lumeofs-csi", *arguments, "--endpoint", client.socket],
                                    stderr=log, env={**os.environ, **environment})
-    repeated(lambda: process.poll() is not None or client.Probe())
+    repeated(lambda: process.poll() is not None or client.GetPluginInfo())
     assert process.poll() is None, sh("tail /var/log/lumeofs/csi.log")
     return process
 
