@@ -80,12 +80,14 @@ if(TARGET lumeofs-csi)
     lumeo_cluster_test(csi 25 tests/system/csi/run identity volumes bad_input snapshots)
     lumeo_cluster_test(csi_long 900 LONG system tests/system/csi/run --long)
     lumeo_cluster_test(csi_node 35 tests/system/csi/node --count 2
-        calls bad_input groups replacement)
+        calls bad_input groups declined_groups access_modes changed_options replacement)
     lumeo_cluster_test(csi_node_long 240 LONG system tests/system/csi/node)
     lumeo_test(kubernetes system LONG system SECONDS 900 COMMAND tests/system/kubernetes/with-programs
         tests/support/isolated 3600 tests/system/kubernetes/run)
     set_tests_properties(kubernetes PROPERTIES RUN_SERIAL ON)
-    lumeo_test(csi_deployment system LONG system SECONDS 60 COMMAND tests/system/kubernetes/with-programs
+    lumeo_test(csi_chart system LONG system SECONDS 10 COMMAND tests/system/kubernetes/with-programs
+        tests/system/csi/chart)
+    lumeo_test(csi_deployment system LONG system SECONDS 150 COMMAND tests/system/kubernetes/with-programs
         tests/support/isolated 900 tests/system/csi/deployment)
     lumeo_cluster_test(csi_without_keys 10 LONG system tests/system/csi/run --no-keys)
 endif()

@@ -43,6 +43,7 @@ def deploy():
             del containers[1:]
             containers[0]["image"] = min(IMAGES)
         if item["kind"] == "Deployment":  # there is no kube-proxy
+            item["spec"]["replicas"] = 1
             containers[0]["env"] = [{"name": "KUBERNETES_SERVICE_HOST", "value": kube.ADDRESS},
                                     {"name": "KUBERNETES_SERVICE_PORT", "value": "6443"}]
     kube.write_json("driver.json", objects)
