@@ -85,7 +85,7 @@ metadata: {name: lumeofs-controller, namespace: "lumeofs"}
 spec:
   # The holder of the Lease is active. The sidecars of the others wait for their controller.
   replicas: 2
-  strategy: {type: Recreate}  # the pod that is replaced may run without --lease
+  strategy: {type: Recreate}
   selector:
     matchLabels: {app: lumeofs-controller}
   template:

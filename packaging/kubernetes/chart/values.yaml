@@ -30,6 +30,8 @@ storageClass:
 controller:
   # One is active, and the others stand by.
   replicas: 2
+  # Recreate starts no pod while an old one is on a node that does not respond.
+  strategy: RollingUpdate
   resources:
     requests: {cpu: 10m, memory: 64Mi}
   nodeSelector: {kubernetes.io/os: linux}

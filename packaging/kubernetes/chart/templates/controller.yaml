@@ -91,7 +91,7 @@ metadata: {name: lumeofs-controller, namespace: {{ $namespace -}} }
 spec:
   # The holder of the Lease is active. The sidecars of the others wait for their controller.
   replicas: {{ .Values.controller.replicas }}
-  strategy: {type: Recreate}  # the pod that is replaced may run without --lease
+  strategy: {type: {{ .Values.controller.strategy -}} }
   selector:
     matchLabels: {app: lumeofs-controller}
   template:
