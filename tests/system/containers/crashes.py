@@ -108,16 +108,17 @@ def losses(lab):
                  lambda: os.fsync(names)):
         with fails_with(errno.EIO):
             call()
-    assert Path("bound/dirty").read_bytes().startswith(b"synced")
     assert {"first", "second"} <= set(os.listdir("mnt/c/names"))
     assert Path("mnt/c/rewritten").read_bytes() == b"n" * 100_000
     sh("lumeofs sync crashing", "were lost", 1)
     until(lambda: "CHANGES_LOST" in lab.problems())
     # No call could report the loss of the closed file, so its author is fenced.
-    for call in (lambda: os.unlink("bound/rewritten"), lambda: os.mkdir("bound/later")):
+    for call in (lambda: os.unlink("bound/rewritten"), lambda: os.mkdir("bound/later"),
+                 Path("bound/dirty").read_bytes):
         with fails_with(errno.EIO):
             call()
     sh("lumeofs sync --accept-loss crashing; mkdir bound/later; rm bound/rewritten")
+    assert Path("bound/dirty").read_bytes().startswith(b"synced")
     # After an election, locks wait about a minute for the sessions of the killed clients.
     sh("timeout 170 flock mnt/c/lock true")
     bystander.communicate(b"\n", timeout=60)
