@@ -14,8 +14,7 @@ constexpr std::string_view kStatusUnknown = "STATUS_UNKNOWN";
 
 // Notices are routine, but a dead gateway is an outage for the applications that use it.
 bool needs_attention(const Json& problem) {
-    return problem["muted_until_at"].is_null() &&
-           (problem["severity"].text() != "info" || problem["code"].text() == "GATEWAY_DOWN");
+    return problem["severity"].text() != "info" || problem["code"].text() == "GATEWAY_DOWN";
 }
 
 Json status_unknown(const ApiAnswer& status) {
@@ -47,9 +46,14 @@ std::map<std::string, Json> problems_by_key(const ApiAnswer& status) {
 
 void HealthChanges::observe(const ApiAnswer& status, Nanos now) {
     if (!started_) started_ = now;
+    observed_at_ = now;
     is_settled_ = now - *started_ >= delay_;
     const std::map<std::string, Json> seen = problems_by_key(status);
     for (const auto& [key, problem] : seen) {
+        if (!problem["muted_until_at"].is_null()) {
+            tracked_.erase(key);  // it has not ended
+            continue;
+        }
         Tracked& one = tracked_.try_emplace(key, Tracked{problem, now}).first->second;
         one.problem = problem;
         one.absent_since.reset();
@@ -69,6 +73,8 @@ void HealthChanges::observe(const ApiAnswer& status, Nanos now) {
         if (is_over && one.has_begun) ended_[it->first] = one.problem;
         it = is_over ? tracked_.erase(it) : std::next(it);
     }
+    if (health() == delivered_health_) health_unchanged_at_ = now;
+    has_other_health_ = now - health_unchanged_at_ > delay_;
 }
 
 std::string HealthChanges::health() const {
@@ -93,8 +99,9 @@ std::optional<Json> HealthChanges::report() const {
     }
     ended.reserve(ended_.size());
     for (const auto& [key, problem] : ended_) ended.push_back(problem);
-    if (!is_settled_ || (!delivered_health_.empty() && began.empty() && ended.empty()))
-        return std::nullopt;
+    const bool has_news =
+        delivered_health_.empty() || has_other_health_ || !began.empty() || !ended.empty();
+    if (!is_settled_ || !has_news) return std::nullopt;
     // No all-clear is given while the next problem is still within its delay.
     if (is_undecided && problems.empty()) return std::nullopt;
     return Json{{"health", health()},
@@ -108,6 +115,8 @@ void HealthChanges::mark_delivered() {
     for (auto& [key, one] : tracked_) one.is_delivered = one.has_begun;
     ended_.clear();
     delivered_health_ = health();
+    has_other_health_ = false;
+    health_unchanged_at_ = observed_at_;
 }
 
 }  // namespace lumeofs::cli

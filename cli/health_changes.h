@@ -41,6 +41,9 @@ private:
     std::map<std::string, Tracked> tracked_;  // by code and subject
     std::map<std::string, Json> ended_;
     std::string delivered_health_;
+    Nanos observed_at_ = 0;
+    Nanos health_unchanged_at_ = 0;  // when it was last seen to be the delivered one
+    bool has_other_health_ = false;  // for longer than the delay
 };
 
 }  // namespace lumeofs::cli

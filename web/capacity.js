@@ -33,7 +33,7 @@ export function forecast(all) {
 
 // By their names in the API.
 const MEASURES = {
-  stored: { label: "stored", amount: (one) => one.stored_bytes ?? one.bytes },
+  stored: { label: "stored", amount: (one) => one.allocated_bytes ?? one.bytes },
   bytes: { label: "length", amount: (one) => one.bytes },
   inodes: { label: "inodes", amount: (one) => one.files + one.dirs },
 };
@@ -46,7 +46,7 @@ function largest(volume, query) {
     table(items, {
       Directory: (one) => h("a.path", { href: addressWith({ path: one.path }) }, one.path),
       Share: (one) => bar("Relative to the largest", amount(one), amount(items[0])),
-      "#Stored": (one) => (one.stored_bytes == null ? null : size(one.stored_bytes)),
+      "#Stored": (one) => (one.allocated_bytes == null ? null : size(one.allocated_bytes)),
       "#Length": (one) => size(one.bytes),
       "#Files": (one) => whole(one.files),
       "#Directories": (one) => whole(one.dirs),

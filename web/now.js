@@ -10,7 +10,7 @@ import { count, share, size, span, whole } from "./words.js";
 
 function figures({ capacity, metads, chunkds, raft, clients, data, trash, snapshots }) {
   const small = (text) => h("div.small", text);
-  const stored = size(data.stored_bytes ?? data.bytes);
+  const stored = size(data.allocated_bytes ?? data.bytes);
   const kept = trash.files + snapshots > 0;
   return h("div.tiles",
     tile("Metadata servers", share(metads),

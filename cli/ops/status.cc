@@ -71,7 +71,7 @@ std::string kept_text(const Json& status) {
 // They differ by the holes of sparse files.
 std::string data_size_text(const Json& data) {
     const std::string length = size_text(data["bytes"].number());
-    const Json stored = data["stored_bytes"];
+    const Json stored = data["allocated_bytes"];
     const bool is_same = stored.is_null() || size_text(stored.number()) == length;
     return is_same ? length : format("{} stored, {} in length", size_text(stored.number()), length);
 }

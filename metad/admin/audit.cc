@@ -14,8 +14,8 @@ constexpr uint64_t kAuditLineMax = 1'024;
 
 std::string result_of(const AuditRow& row) { return row.result.empty() ? "unknown" : row.result; }
 
-// The table and the events are bounded, so users must not push the administrators' commands out.
-bool may_record_job(Office& at, uint64_t key) {
+// The events are bounded, so users must not push the others out. The audit file keeps every row.
+bool is_job_an_event(Office& at, uint64_t key) {
     constexpr uint32_t kJobsPerKeyAndHour = 100;
     if (at.leader.loop.now() - at.jobs_counted_since >= kHour) {
         at.jobs_counted_since = at.leader.loop.now();
@@ -53,10 +53,9 @@ Router::Noted begin_audit(Leader& leader, const ApiRequest& request, const std::
 void audit_job(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (request.from.login.credential != 0)
         return done(api_error(Status(Errc::perm, "only metadata servers may send this request")));
-    const ApiAnswer taken{200, Json::object()};
     const Json& given = request.arguments;
     const uint64_t id = given["key"].number();
-    if (!given["admin"].flag() && !may_record_job(at, id)) return done(taken);
+    const bool is_event = given["admin"].flag() || is_job_an_event(at, id);
     const wire::CredentialT* key = at.leader.state.credential(id);
     wire::ApplyAuditT row;
     row.address = excerpt(given["address"].text());
@@ -68,8 +67,8 @@ void audit_job(Office& at, const ApiRequest& request, const ApiDone& done) {
                       "",
                       fmt::format("start {}, by {} at {}", row.what, row.who, row.address)};
     const auto recorded = [=, &at](const Status& status) {
-        if (status.code() != Errc::not_leader) at.here.history.record(event);
-        done(status.is_ok() ? taken : api_error(status));
+        if (is_event && status.code() != Errc::not_leader) at.here.history.record(event);
+        done(status.is_ok() ? ApiAnswer{200, Json::object()} : api_error(status));
     };
     if (!at.leader.settings.keys) return recorded({});
     wire::CommandOpUnion op;

@@ -26,6 +26,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot be scraped, so its alerts cannot fire. See the error under Targets in Prometheus"
+      - alert: LumeoFSLeaderNotScraped
+        expr: max(lumeofs_raft_has_leader) == 1 unless sum(lumeofs_raft_is_leader) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The leader cannot be scraped, so no problem raises an alert. See Targets in Prometheus"
       - alert: LumeoFSGatewayDown
         expr: max by (code) (lumeofs_problem{code="GATEWAY_DOWN", muted="false"}) > 0
         for: 1m

@@ -108,6 +108,11 @@ tests:
         values: 1x10 0x10
     alert_rule_test:
       - {alertname: LumeoFSNoLeader, eval_time: 10m, exp_alerts: []}
+      - alertname: LumeoFSLeaderNotScraped
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "The leader cannot be scraped, so no problem raises an alert. See Targets in Prometheus"}
       - alertname: LumeoFSNoLeader
         eval_time: 12m
         exp_alerts:

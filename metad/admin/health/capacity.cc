@@ -34,12 +34,10 @@ Json capacity_json(const Facts& facts) {
 }
 
 uint64_t allocated_bytes(const Facts& facts, StateMachine& state) {
-    uint64_t sum = state.sums_below(kRootInode).stored();
-    for (const VolumeFacts& one : facts.volumes) {
-        const Json stored = one.share["stored_bytes"];  // an older leader knows only lengths
-        sum += (stored.is_null() ? one.share["bytes"] : stored).number();
-    }
-    return sum;
+    const uint64_t lengths =
+        state.totals().bytes - state.in_trash().bytes + facts.of_volumes("bytes");
+    const uint64_t holes = state.sums_below(kRootInode).holes + facts.of_volumes("hole_bytes");
+    return lengths - std::min(lengths, holes);
 }
 
 Json capacity_and_usage(const Facts& facts, StateMachine& state) {

@@ -45,7 +45,12 @@ void GatewayRoster::note(const Json& report) {
     const auto old = std::ranges::find(
         rows, name, [](const record::Gateway& one) { return Name(one.host, one.url); });
     // The next report repeats a save that has failed.
-    if (old == rows.end() ? rows.size() < kGatewaysMax : *old != row) leader_.propose(row.save());
+    if (old != rows.end() || rows.size() < kGatewaysMax) {
+        if (old == rows.end() || *old != row) leader_.propose(row.save());
+    } else if (const auto stopped = std::ranges::find(rows, true, &record::Gateway::has_stopped);
+               stopped != rows.end()) {
+        leader_.propose(stopped->erase());
+    }
 }
 
 void GatewayRoster::remove(const GatewayFacts& gateway, const std::function<void(Status)>& done) {

@@ -116,7 +116,7 @@ Json status_json(const Leader& leader, const Report& report) {
             {{"files",
               totals.inodes - trash.inodes() - 1 + facts.of_volumes("files")},  // the root is none
              {"bytes", totals.bytes - trash.bytes + facts.of_volumes("bytes")},
-             {"stored_bytes", allocated_bytes(facts, leader.state)},
+             {"allocated_bytes", allocated_bytes(facts, leader.state)},
              {"chunks", totals.chunks + facts.of_volumes("chunks")},
              {"short", facts.count.all_short() + facts.of_volumes("short")},
              {"missing", facts.count.with_fewer_than(1) + facts.of_volumes("missing")},

@@ -115,7 +115,7 @@ Json share_of(const Leader& leader) {
     return {{"leader", leader.settings.self.value},
             {"reign", make_epoch(leader.state.cluster().generation, leader.term.value).value},
             {"seats", seats},
-            {"stored_bytes", leader.state.sums_below(kRootInode).stored()},
+            {"hole_bytes", leader.state.sums_below(kRootInode).holes},
             {"files", totals.inodes - trash.inodes() - 1},
             {"bytes", totals.bytes - trash.bytes},
             {"kept_files", trash.inodes() + leader.state.snapshot_count()},

@@ -47,7 +47,7 @@ TEST_CASE_FIXTURE(ChangeWatcher, "notify: each problem is reported when it begin
     CHECK(see({down}, 3) == "");
     CHECK(see({down}, 20) == "degraded +NODE_DOWN;");
     CHECK(see({second}, 20) == "degraded +NODE_DOWN -NODE_DOWN;");
-    CHECK(see({Json(second).set("muted_until_at", "later")}, 20) == "healthy -NODE_DOWN;");
+    CHECK(see({Json(second).set("muted_until_at", "later")}, 20) == "healthy;");
     CHECK(see({changed_problem("CONVERTING", "info")}, 20) == "");
     CHECK(see({changed_problem("GATEWAY_DOWN", "info")}, 20) == "healthy +GATEWAY_DOWN;");
 }
@@ -78,6 +78,14 @@ TEST_CASE_FIXTURE(ChangeWatcher, "notify: no all-clear precedes the next problem
     CHECK(see({unled}, 4) == "damaged +NO_LEADER;");
     CHECK(see({}, 2) == "");
     CHECK(see({down}, 20) == "degraded +NODE_DOWN -NO_LEADER;");
+}
+
+TEST_CASE_FIXTURE(ChangeWatcher, "notify: an outage that worsens is reported once it has lasted") {
+    const ApiAnswer silence = api_error(503, "no_leader", "refused");
+    CHECK(see({unled}, 4) == "damaged +NO_LEADER;");
+    CHECK(get(silence, 2) == "");
+    CHECK(see({unled}, 2) == "");
+    CHECK(get(silence, 20) == "unknown;");
 }
 
 TEST_CASE_FIXTURE(ChangeWatcher, "notify: changes wait for a command that fails") {
