@@ -15,6 +15,15 @@ constexpr Nanos kRestPerPiece = 20 * kMillisecond;  // at most 50 MB/s
 constexpr Nanos kTryAgain = kMinute;
 constexpr Nanos kConfirmEvery = kMinute;
 constexpr Nanos kStreamPatience = 20 * kSecond;
+constexpr Nanos kAfterLastJoin = kMinute;  // servers that join together cause one backup
+
+Nanos last_chunkd_key_at(metad::StateMachine& cluster) {
+    Nanos last = 0;
+    for (const auto& [id, key] : cluster.credentials()) {
+        if (key.role == static_cast<uint8_t>(Role::chunkd)) last = std::max(last, key.made_ns);
+    }
+    return last;
+}
 
 }  // namespace
 
@@ -120,9 +129,14 @@ void Keeper::follow_schedule(const ConsensusStatus& raft) {
         const auto key = metad::record::KeyGeneration::load(metad_.cluster.records(), stage);
         return key && key->since > scheduled_at_ && key->since <= now;
     };
+    // Restored metadata refuses a chunkd whose key it does not know.
+    const auto has_new_chunkd = [&] {
+        const Nanos joined = last_chunkd_key_at(metad_.state);
+        return joined > scheduled_at_ && joined + kAfterLastJoin <= now;
+    };
     const bool has_new_key = metad_.group == 0 && schedule_->log_every == 0 &&
                              (has_changed(metad::record::KeyStage::current) ||
-                              has_changed(metad::record::KeyStage::oldest));
+                              has_changed(metad::record::KeyStage::oldest) || has_new_chunkd());
     if (has_gap || has_new_key ||
         scheduled_at_ < schedule_->last_due(now, static_cast<size_t>(rank)))
         return begin({Kind::full, schedule_->to, schedule_->retention});
