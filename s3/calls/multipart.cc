@@ -68,7 +68,6 @@ Result<Reply> upload_part_copy(Call& call) {
         hasher.add(data);
         return writer->append(as_view(data));
     }));
-    LFS_TRY(source->confirm());
     const ContentSums sums = hasher.finish();
     LFS_ASSIGN(const store::ObjectInfo part, writer->commit(sums.etag, sums.checksum.as_headers()));
     XmlWriter xml("CopyPartResult");

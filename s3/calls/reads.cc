@@ -102,12 +102,11 @@ Reply with_length_only(Reply reply, uint64_t length) {
     return reply;
 }
 
-Status read_into(store::ObjectReader& reader, ByteRange range, bool is_last, uint8_t* into) {
-    LFS_TRY(read_range(reader, range, [&into](std::string_view data) {
+Status read_into(store::ObjectReader& reader, ByteRange range, uint8_t* into) {
+    return read_range(reader, range, [&into](std::string_view data) {
         into = copy_bytes(as_view(data), into);
         return Status();
-    }));
-    return is_last ? reader.confirm() : Status();
+    });
 }
 
 Status add_object_parts(const Request& request, const store::ObjectInfo& object, XmlWriter& xml) {
@@ -145,14 +144,13 @@ Result<Reply> get_object(Call& call) {
     if (reply.status == 304) return with_length_only(std::move(reply), range.length);
     if (range.length <= kBufferedReplyBytesMax) {
         reply.body.resize(range.length);
-        LFS_TRY(read_into(*reader, range, true, reinterpret_cast<uint8_t*>(reply.body.data())));
+        LFS_TRY(read_into(*reader, range, reinterpret_cast<uint8_t*>(reply.body.data())));
         return reply;
     }
     reply.size = range.length;
     reply.source = [reader, range](uint64_t at, MutableView into) -> size_t {
         const size_t length = std::min<uint64_t>(into.size(), range.length - at);
-        const Status status = read_into(
-            *reader, {range.offset + at, length}, at + length == range.length, into.data());
+        const Status status = read_into(*reader, {range.offset + at, length}, into.data());
         if (status.is_ok()) return length;
         LFS_LOG(warn,
                 "the download of {} was cut off: {}",

@@ -64,10 +64,6 @@ bool is_labelled_object(const FoundEntry& entry) {
     return Label::decode_start(entry.label).kind == Label::Kind::object;
 }
 
-bool has_stored_etag(const FoundEntry& entry) {
-    return entry.is_label_current && is_labelled_object(entry);
-}
-
 ObjectInfo describe_entry(std::string key, const FoundEntry& entry, Label label) {
     const client::Attr& attr = entry.attr;
     const bool is_directory = S_ISDIR(attr.mode);

@@ -25,7 +25,6 @@ Result<std::vector<FoundEntry>> find_from_root(const Connection& fs,
 Result<FoundEntry> bucket_directory(const Connection& fs, const std::string& bucket);
 Status for_each_bucket(const Connection& fs, const std::function<Status(const FoundEntry&)>& visit);
 bool is_labelled_object(const FoundEntry& entry);
-bool has_stored_etag(const FoundEntry& entry);
 // `label` is the entry's own, or only its start.
 ObjectInfo describe_entry(std::string key, const FoundEntry& entry, Label label);
 

@@ -117,7 +117,7 @@ Result<ObjectInfo> Store::copy(ObjectReader& source,
     const ObjectInfo& info = source.info();
     const Label label{Label::Kind::object, info.etag, headers, info.part_sizes};
     LFS_ASSIGN(KeyPath path, KeyPath::parse(connection_, bucket, key, visibility_));
-    auto& reader = static_cast<VersionReader&>(source);
+    const auto& reader = static_cast<const VersionReader&>(source);
     path.limit_to_readers_of(reader.attributes());
     LFS_ASSIGN(const std::unique_ptr<OpenFile> file, stage_object(path, info.size, condition));
     if (file) {
@@ -126,7 +126,6 @@ Result<ObjectInfo> Store::copy(ObjectReader& source,
             {.action = EntryChange::Action::link, .source = file->ino()}, label, condition);
     }
     LFS_ASSIGN(const client::ReadData data, source.read(0, info.size));
-    LFS_TRY(source.confirm());
     Body body(nullptr, {0, info.size});
     for (const Buffer& part : data.parts) LFS_TRY(body.append(part.view()));
     LFS_ASSIGN(const EntryChange change, body.finish());

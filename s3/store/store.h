@@ -21,9 +21,6 @@ public:
     virtual const ObjectInfo& info() const = 0;
     // Short only at the end of the object. Errc::again: a POSIX writer has changed the file.
     virtual Result<client::ReadData> read(uint64_t offset, uint64_t length) = 0;
-    // Call it before the last bytes leave. Errc::again: the file has grown, and what was read is no
-    // longer part of it. Finding that out reads the bytes again.
-    virtual Status confirm() = 0;
 };
 
 // Receives an object or a part. Nothing is visible before commit(); destruction abandons it.

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// VersionReader: reads one version of a file, and fails if a POSIX writer changes what it returns.
+// VersionReader: reads one version of a file, and fails once a POSIX writer has changed it.
 //
-// The metadata does not tell an append from an overwrite that also grows the file. So the reader
-// sums what it returns. If the file has grown, confirm() reads those ranges again: equal sums show
-// that the file had exactly these bytes between the two passes.
+// That includes an append. The metadata does not tell it from an overwrite that also grows the
+// file, and reading twice does not either: both passes may come after the overwrite.
 // Blocking; thread-compatible.
 #pragma once
 
@@ -18,26 +17,18 @@ public:
 
     const ObjectInfo& info() const override { return info_; }
     Result<client::ReadData> read(uint64_t offset, uint64_t length) override;
-    Status confirm() override;
 
     const client::Attr& attributes() const { return version_; }
-    Status copy_to(const OpenFile& target);  // requires: the object is larger than kInlineMax
+    // Requires: the object is larger than kInlineMax.
+    Status copy_to(const OpenFile& target) const;
 
 private:
-    struct Run {  // consecutive reads of one length
-        uint64_t offset, length, count;
-    };
-
-    Status check_version();
+    Status check_version() const;
 
     ObjectInfo info_;
     client::Attr version_;
     std::unique_ptr<OpenFile> file_;
-    Buffer data_;            // instead
-    bool may_grow_ = false;  // it has no stored ETag, which would vouch for the original bytes
-    bool has_grown_ = false;
-    std::vector<Run> runs_;
-    uint64_t sum_ = 0;
+    Buffer data_;  // instead
 };
 
 }  // namespace lumeofs::s3::store
