@@ -68,7 +68,7 @@ Status Store::create_bucket(const std::string& bucket) const {
     if (made.is_ok()) {
         const Result<Bytes> acl = connection_->get_xattr(fs.root(), std::string(kDefaultAclName));
         if (acl.code() != Errc::nodata) LFS_TRY(explain_lost_root(acl.status()));
-        const uint32_t mode = acl ? 0777 : 0700;
+        const uint32_t mode = acl ? 0770 : 0700;
         made = fs.change({.at = {fs.root(), bucket}, .mode = S_IFDIR | mode}).status();
     }
     if (made.code() != Errc::exist && !fault_of(made)) return explain_lost_root(made);

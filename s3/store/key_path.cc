@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <numeric>
 
 #include "common/base/acl.h"
@@ -183,25 +184,50 @@ Result<uint32_t> KeyPath::file_mode() const {
     if (entry() && S_ISREG(entry()->attr.mode)) {
         LFS_ASSIGN(mode, mode_like(fs_, entry()->attr, parent));
     }
-    if (is_private()) mode &= 0700;
-    if (source_) {
-        LFS_ASSIGN(const uint32_t widest, widest_mode_of_copy(*source_));
-        mode &= widest;
+    LFS_ASSIGN(const uint32_t widest, widest_mode_of_copy(source_));
+    return mode & mode_of_visibility() & widest & widest_mode_;
+}
+
+// Below a default ACL, the group's bits are the mask of the users and groups that it names.
+uint32_t KeyPath::mode_of_visibility() const {
+    if (visibility_ != Visibility::owner_only) return 0777;
+    return (deepest_parent().attr.flags & InodeFlags::kDefaultAcl) != 0 ? 0770 : 0700;
+}
+
+Lineage KeyPath::lineage() const {
+    Lineage all;
+    all.reserve(found_.size());
+    for (const FoundEntry& one : found_) all.push_back(one.attr);
+    return all;
+}
+
+// The directories that are above both the source and the copy protect them equally.
+Result<uint32_t> KeyPath::mode_like_directories_of(const Lineage& source) const {
+    const size_t depth = std::min(found_.size(), names_.size() - 1);
+    size_t shared = 0;
+    while (shared < std::min(depth, source.size()) && source[shared].ino == found_[shared].attr.ino)
+        ++shared;
+    for (size_t at = shared; at < depth; ++at) {
+        const client::Attr& own = found_[at].attr;
+        if (own.uid == entries(fs_).uid() && (own.mode & 011) == 0) return 0777U;  // closed to all
     }
-    return mode & widest_mode_;
+    uint32_t mode = 0777;
+    for (size_t at = shared; at + 1 < source.size(); ++at) {
+        LFS_ASSIGN(const uint32_t like, mode_like(fs_, source[at], deepest_parent().attr));
+        mode &= 0700 | (like & 011) * 7;
+    }
+    return mode;
 }
 
-bool KeyPath::is_private() const {
-    return visibility_ == Visibility::owner_only &&
-           (deepest_parent().attr.flags & InodeFlags::kDefaultAcl) == 0;
-}
-
-Result<uint32_t> KeyPath::widest_mode_of_copy(const client::Attr& source) const {
-    if (!S_ISREG(source.mode) || visibility_ == Visibility::everybody || is_private()) return 0777U;
+Result<uint32_t> KeyPath::widest_mode_of_copy(const Lineage& source) const {
+    if (source.empty() || !S_ISREG(source.back().mode) || visibility_ == Visibility::everybody)
+        return 0777U;
     const client::Attr& parent = deepest_parent().attr;
     LFS_ASSIGN(const std::optional<Bytes> acl, default_acl_of(fs_, parent));
-    LFS_ASSIGN(const uint32_t like_source, mode_like(fs_, source, parent));
-    const uint32_t excluded = inherit_acls(acl, S_IFREG | 0666, kGatewayUmask).mode & ~like_source;
+    LFS_ASSIGN(const uint32_t like_file, mode_like(fs_, source.back(), parent));
+    LFS_ASSIGN(const uint32_t like_directories, mode_like_directories_of(source));
+    const uint32_t usual = inherit_acls(acl, S_IFREG | 0666, kGatewayUmask).mode;
+    const uint32_t excluded = usual & mode_of_visibility() & ~(like_file & like_directories);
     return 0700U | ((excluded & S_IRGRP) == 0 ? 070U : 0U) | ((excluded & S_IROTH) == 0 ? 07U : 0U);
 }
 

@@ -28,6 +28,8 @@ bool is_labelled_object(const FoundEntry& entry);
 // `label` is the entry's own, or only its start.
 ObjectInfo describe_entry(std::string key, const FoundEntry& entry, Label label);
 
+using Lineage = std::vector<client::Attr>;  // of a bucket, the directories in it, and an object
+
 class KeyPath {
 public:
     // Asks nothing: call locate() next.
@@ -39,16 +41,17 @@ public:
 
     bool is_directory_key() const { return key_.ends_with('/'); }
     const FoundEntry& bucket() const { return found_.front(); }
-    const FoundEntry* entry() const;     // of any type; null if there is none
-    Result<ObjectInfo> object() const;   // a directory is one if it is labelled so, or empty
+    const FoundEntry* entry() const;    // of any type; null if there is none
+    Result<ObjectInfo> object() const;  // a directory is one if it is labelled so, or empty
+    Lineage lineage() const;
     Result<uint32_t> file_mode() const;  // of a new version, before the umask
     // Of a directory in the bucket whose files have no more readers than the new version.
     Result<uint32_t> upload_mode() const;
     // The widest mode of a copy of `source`: 0777 unless it has fewer readers than a new object.
-    Result<uint32_t> widest_mode_of_copy(const client::Attr& source) const;
+    Result<uint32_t> widest_mode_of_copy(const Lineage& source) const;
     // These two narrow file_mode(), unless the object is for everybody.
     void limit_mode(uint32_t widest) { widest_mode_ &= widest; }
-    void limit_to_readers_of(const client::Attr& source) { source_ = source; }
+    void limit_to_readers_of(const Lineage& source) { source_ = source; }
     Status check_put(const Condition& condition) const;
 
     // The following calls locate the key themselves.
@@ -69,7 +72,8 @@ private:
     Result<InodeId> make_parents();
     Result<client::Attr> try_publish(EntryChange change, const Condition& condition);
     Status try_remove(const Condition& condition);
-    bool is_private() const;
+    uint32_t mode_of_visibility() const;
+    Result<uint32_t> mode_like_directories_of(const Lineage& source) const;
     Status check_public(const client::Attr& parent) const;
 
     Connection fs_;
@@ -79,7 +83,7 @@ private:
     bool has_made_parent_ = false;
     Visibility visibility_ = Visibility::inherited;
     uint32_t widest_mode_ = 0777;
-    std::optional<client::Attr> source_;
+    Lineage source_;  // of a copy
 };
 
 }  // namespace lumeofs::s3::store

@@ -118,7 +118,7 @@ Result<ObjectInfo> Store::copy(ObjectReader& source,
     const Label label{Label::Kind::object, info.etag, headers, info.part_sizes};
     LFS_ASSIGN(KeyPath path, KeyPath::parse(connection_, bucket, key, visibility_));
     const auto& reader = static_cast<const VersionReader&>(source);
-    path.limit_to_readers_of(reader.attributes());
+    path.limit_to_readers_of(reader.lineage());
     LFS_ASSIGN(const std::unique_ptr<OpenFile> file, stage_object(path, info.size, condition));
     if (file) {
         LFS_TRY(reader.copy_to(*file));

@@ -147,7 +147,7 @@ Result<std::optional<uint32_t>> limit_of_source(const Upload& upload,
                KeyPath::parse(upload.fs, name.bucket, name.key, upload.info.visibility));
     LFS_TRY(path.locate());
     LFS_ASSIGN(const uint32_t mode,
-               path.widest_mode_of_copy(static_cast<const VersionReader*>(source)->attributes()));
+               path.widest_mode_of_copy(static_cast<const VersionReader*>(source)->lineage()));
     return mode == 0777 ? std::nullopt : std::optional(mode);
 }
 

@@ -50,7 +50,7 @@ public:
     Result<BucketInfo> find_bucket(const std::string& bucket) const;
     // Whether `other`, a connection to one bucket, has the directory that `bucket` has here.
     Result<bool> shares_bucket(const std::string& bucket, const Connection& other) const;
-    // Only its owner has access, unless it inherits a default ACL.
+    // Only its owner has access, and the users and groups of a default ACL.
     Status create_bucket(const std::string& bucket) const;
     Status remove_bucket(const std::string& bucket) const;
 

@@ -10,7 +10,7 @@ Result<std::unique_ptr<ObjectReader>> VersionReader::open(const Connection& fs, 
     auto reader = std::make_unique<VersionReader>();
     LFS_ASSIGN(reader->info_, path.object());
     const FoundEntry& entry = *path.entry();
-    reader->version_ = entry.attr;
+    reader->lineage_ = path.lineage();
     if (entry.data) {
         if (!entry.data->empty()) reader->data_ = Buffer::copy_of(*entry.data);
     } else if (!path.is_directory_key()) {
@@ -22,7 +22,8 @@ Result<std::unique_ptr<ObjectReader>> VersionReader::open(const Connection& fs, 
 
 Status VersionReader::check_version() const {
     LFS_ASSIGN(const client::Attr now, file_->attributes());
-    if (now.data_version == version_.data_version && now.size == version_.size) return {};
+    const client::Attr& opened = lineage_.back();
+    if (now.data_version == opened.data_version && now.size == opened.size) return {};
     return {Errc::again, "The file was written while it was being read."};
 }
 

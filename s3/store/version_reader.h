@@ -18,7 +18,7 @@ public:
     const ObjectInfo& info() const override { return info_; }
     Result<client::ReadData> read(uint64_t offset, uint64_t length) override;
 
-    const client::Attr& attributes() const { return version_; }
+    const Lineage& lineage() const { return lineage_; }
     // Requires: the object is larger than kInlineMax.
     Status copy_to(const OpenFile& target) const;
 
@@ -26,7 +26,7 @@ private:
     Status check_version() const;
 
     ObjectInfo info_;
-    client::Attr version_;
+    Lineage lineage_;
     std::unique_ptr<OpenFile> file_;
     Buffer data_;  // instead
 };
