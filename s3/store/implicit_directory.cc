@@ -41,7 +41,8 @@ std::string implicit_label(const Connection& fs) {
 Result<bool> is_as_created(const Connection& fs,
                            const FoundEntry& directory,
                            const client::Attr& parent) {
-    const std::vector<uint64_t> creator = Label::decode(directory.label).numbers;
+    std::vector<uint64_t> creator = Label::decode(directory.label).numbers;
+    if (directory.label.empty()) creator = {entries(fs).uid(), entries(fs).gid()};
     if (creator.size() < 2) return false;
     LFS_ASSIGN(const std::optional<Bytes> default_acl, default_acl_of(fs, parent));
     const uint32_t setgid = parent.mode & S_ISGID;

@@ -10,6 +10,7 @@ namespace lumeofs::s3::store {
 
 std::string implicit_label(const Connection& fs);
 // Whether its creator would get the same owner, mode, ACLs, attributes and rules again in `parent`.
+// For a directory without a label, the connection's user counts as the creator.
 Result<bool> is_as_created(const Connection& fs,
                            const FoundEntry& directory,
                            const client::Attr& parent);

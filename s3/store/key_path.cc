@@ -314,6 +314,7 @@ Status KeyPath::try_remove(const Condition& condition) {
         change.expected = InodeVersion::of(old->attr);
     Status removed = entries(fs_).change(change).status();
     if (removed.code() == Errc::isdir || removed.code() == Errc::notdir) return Status(Errc::again);
+    has_removed_unlabelled_directory_ = removed.is_ok() && is_directory_key() && old->label.empty();
     if (removed.code() != Errc::notempty) return removed;
     if (!is_labelled_object(*old)) return {};
     change.action = EntryChange::Action::create;
@@ -328,7 +329,7 @@ Status KeyPath::remove(const Condition& condition) {
     return with_retries([&] { return try_remove(condition); });
 }
 
-Status KeyPath::remove_empty_parents() const {
+Status KeyPath::remove_empty_parents(Parents which) const {
     for (size_t depth = names_.size() - 1; depth > 1; --depth) {
         LFS_ASSIGN(const auto found, find_from_root(fs_, path(depth)));
         if (found.size() < depth) {
@@ -336,7 +337,10 @@ Status KeyPath::remove_empty_parents() const {
             continue;
         }
         const client::Attr& directory = found.back().attr;
-        if (Label::decode_start(found.back().label).kind != Label::Kind::implicit) return {};
+        const std::string& label = found.back().label;
+        if (label.empty() ? which != Parents::also_unlabelled || !S_ISDIR(directory.mode)
+                          : Label::decode_start(label).kind != Label::Kind::implicit)
+            return {};
         LFS_ASSIGN(const client::SortedPage page,
                    entries(fs_).read_sorted({.directory = directory.ino, .limit = 1}));
         if (!page.entries.empty()) return {};

@@ -2,7 +2,7 @@
 // KeyPath: the entries that a bucket and key led to at one moment, and the changes of the last one.
 //
 // Parent directories are created only when an object is complete. They are labelled implicit, and
-// only such directories go with their last entry. A PUT that loses its parent this way starts over.
+// only such directories go with their last object. A PUT that loses its parent so starts over.
 // Blocking; thread-compatible.
 #pragma once
 
@@ -29,6 +29,8 @@ bool is_labelled_object(const FoundEntry& entry);
 ObjectInfo describe_entry(std::string key, const FoundEntry& entry, Label label);
 
 using Lineage = std::vector<client::Attr>;  // of a bucket, the directories in it, and an object
+
+enum class Parents : uint8_t { implicit, also_unlabelled };
 
 class KeyPath {
 public:
@@ -60,7 +62,9 @@ public:
     // Errc::again: the guard of `change` may have changed.
     Result<ObjectInfo> publish(EntryChange change, Label label, const Condition& condition);
     Status remove(const Condition& condition);
-    Status remove_empty_parents() const;
+    // After remove(): the key was an empty directory that was made through a mount.
+    bool has_removed_unlabelled_directory() const { return has_removed_unlabelled_directory_; }
+    Status remove_empty_parents(Parents which = Parents::implicit) const;
 
 private:
     KeyPath(Connection fs, std::string key, std::vector<std::string> names)
@@ -81,6 +85,7 @@ private:
     std::vector<std::string> names_;  // the bucket first
     std::vector<FoundEntry> found_;   // of the first names
     bool has_made_parent_ = false;
+    bool has_removed_unlabelled_directory_ = false;
     Visibility visibility_ = Visibility::inherited;
     uint32_t widest_mode_ = 0777;
     Lineage source_;  // of a copy

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Removes objects, and then the implicit directories that they leave empty.
+// Removes objects, and then the implicit directories that they leave empty. An empty directory
+// from a mount also takes its empty parents along, or each would be listed as a key in its turn.
 // Parallel removals share their round trips and the leader's syncs.
 #include <algorithm>
 #include <atomic>
@@ -44,6 +45,7 @@ Status Store::remove(const std::string& bucket,
 std::vector<Status> Store::remove_all(const std::string& bucket,
                                       const std::vector<Removal>& removals) const {
     std::vector<Status> results(removals.size());
+    std::vector<Parents> parents(removals.size(), Parents::implicit);
     // During an outage, each further key would wait for its own timeout.
     std::atomic<bool> has_timed_out = false;
     const auto with_path = [&](size_t at, const std::function<Status(KeyPath&)>& step) -> Status {
@@ -61,20 +63,26 @@ std::vector<Status> Store::remove_all(const std::string& bucket,
     }
     for (const auto& [depth, round] : rounds) {
         in_parallel(round, [&](size_t at) {
-            results[at] =
-                with_path(at, [&](KeyPath& path) { return path.remove(removals[at].condition); });
+            results[at] = with_path(at, [&](KeyPath& path) {
+                Status status = path.remove(removals[at].condition);
+                if (path.has_removed_unlabelled_directory()) parents[at] = Parents::also_unlabelled;
+                return status;
+            });
         });
         std::map<std::string_view, size_t> by_parent;
         for (const size_t at : round) {
             const std::string_view key = removals[at].key;
             const size_t slash = key.rfind('/', key.size() - 2);
-            if (results[at].is_ok() && slash != key.npos) by_parent[key.substr(0, slash)] = at;
+            if (!results[at].is_ok() || slash == key.npos) continue;
+            size_t& chosen = by_parent.try_emplace(key.substr(0, slash), at).first->second;
+            if (parents[at] == Parents::also_unlabelled) chosen = at;
         }
         std::vector<size_t> one_of_each;
         one_of_each.reserve(by_parent.size());
         for (const auto& [parent, at] : by_parent) one_of_each.push_back(at);
         in_parallel(one_of_each, [&](size_t at) {
-            ignore(with_path(at, &KeyPath::remove_empty_parents), "the object itself is gone");
+            const auto step = [&](KeyPath& path) { return path.remove_empty_parents(parents[at]); };
+            ignore(with_path(at, step), "the object itself is gone");
         });
     }
     return results;
