@@ -164,7 +164,10 @@ Result<store::Connection> AccessKeys::connect(const AccessKey& key) {
         auto fs = std::make_shared<store::Session>(key.token, key.bucket);
         if (key.token) fs->act_as(0, 0);  // the export maps root to the key's user
         fs->renew_key_in_memory();
-        LFS_TRY(fs->start(options_.client));
+        connection->is_starting = true;
+        const Status started = fs->start(options_.client);
+        connection->is_starting = false;
+        LFS_TRY(started);
         connection->fs = std::move(fs);
         return {};
     };
@@ -213,11 +216,18 @@ void AccessKeys::check_cached_keys(uint16_t generation) {
     }
 }
 
-void AccessKeys::close_idle_connections() {
+// A leader without room for another session lets it wait. Those unused for a round then make room.
+void AccessKeys::close_idle_connections(bool has_leader) {
     std::vector<std::shared_ptr<Connection>> idle;  // they close after the lock is released
     const std::lock_guard lock(mutex_);
+    uint64_t rounds_max = kIdleRoundsMax;
+    for (const auto& [id, connection] : connections_) {
+        const bool is_starting = has_leader && connection->is_starting;
+        if (std::exchange(connection->was_starting, is_starting) && is_starting) rounds_max = 1;
+    }
     for (auto& [id, connection] : connections_) {
-        if (++connection->idle_rounds > kIdleRoundsMax) idle.push_back(std::move(connection));
+        if (++connection->idle_rounds > rounds_max && !connection->is_starting)
+            idle.push_back(std::move(connection));
     }
     std::erase_if(connections_, [](const auto& one) { return !one.second; });
 }
@@ -236,7 +246,7 @@ void AccessKeys::maintain() {
     }
     if (std::exchange(trouble_, std::string(status.text())) != status.text() && !status.is_ok())
         LFS_LOG(warn, "cannot renew the gateway's key: {}", status.text());
-    close_idle_connections();
+    close_idle_connections(answer.is_ok());
 }
 
 }  // namespace lumeofs::s3

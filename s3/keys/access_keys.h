@@ -67,6 +67,8 @@ private:
         store::Connection fs;
         uint16_t generation = 0;
         uint64_t last_use = 0, idle_rounds = 0;
+        std::atomic<bool> is_starting = false;
+        bool was_starting = false;  // in the previous round
     };
 
     std::optional<AccessKey> cached(const std::string& access_key_id);
@@ -75,7 +77,7 @@ private:
     std::shared_ptr<Connection> connection_of(const AccessKey& key);
     Status renew_own_key(const auth::Token& renewed);
     void check_cached_keys(uint16_t generation);
-    void close_idle_connections();
+    void close_idle_connections(bool has_leader);
 
     const Options options_;
     std::optional<auth::Token> own_;  // only for maintain(), as are the next two

@@ -230,9 +230,10 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
     };
     if (std::ranges::count_if(leader_.sessions, is_his) >= kMaxSessions / 2)
         return answer(session_error(Errc::busy, "this key has half of all sessions"));
-    // Gateways open a session for each key in use, and must leave room for mounts.
+    // Gateways open a session for each key in use, and must leave room for mounts. A gateway that
+    // has to wait closes its idle sessions.
     if (op.mount == wire::kGatewayClient && leader_.state.totals().sessions >= kMaxSessions / 4 * 3)
-        return answer(session_error(Errc::acces, "the cluster has no more sessions for S3 keys"));
+        return answer(session_error(Errc::busy, "the cluster has no more sessions for S3 keys"));
     command.client_id_high = op.client_id_high;
     command.client_id_low = op.client_id_low;
     command.host = op.host;
