@@ -18,10 +18,13 @@ groups:
         annotations:
           summary: "A chunk server is offline outside maintenance. Run lumeofs status"
       - alert: LumeoFSNotScraped
-        # A server that the leader knows to be offline has its own problem, which can be muted.
+        # An offline server has its own problem, and a retired one can linger among the targets.
+        # Every target counts if the leader's list is missing, or spells all addresses differently.
         expr: >-
-          up{job="lumeofs"} == 0 unless on (instance)
-          label_replace(lumeofs_target_online == 0, "instance", "$1", "target", "(.*)")
+          (up{job="lumeofs"} == 0 and on (instance)
+           label_replace(lumeofs_target_online == 1, "instance", "$1", "target", "(.*)"))
+          or (up{job="lumeofs"} == 0 unless on () (up{job="lumeofs"} and on (instance)
+           label_replace(lumeofs_target_online, "instance", "$1", "target", "(.*)")))
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -33,6 +33,8 @@ tests:
         values: 0x20
       - series: lumeofs_target_online{instance="10.0.0.1:9000", target="10.0.0.8:10001"}
         values: 0x20
+      - series: up{job="lumeofs", instance="retired:9000"}
+        values: 0x20
       - series: lumeofs_disk_usage_percent{node_id="datanode-1", disk="/a"}
         values: 89x10 91x10
       - series: lumeofs_api_latency_ms{node_id="master-1"}
