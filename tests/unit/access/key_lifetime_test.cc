@@ -186,7 +186,7 @@ TEST_CASE("key lifetime: a forced retirement waits for running holders, and for 
     REQUIRE_MESSAGE(forced.json["oldest"].number() == 2, forced.error_text());
     c.run_for(10 * kSecond);
     made_file(*client, kRootInode, "a", 0600, 1 << 20);
-    CHECK(idle.api(idle.leader(), "GET", "/cluster/status").status == 403);
+    CHECK(idle.api(idle.leader(), "GET", "/cluster/status").status == 401);
 }
 
 TEST_CASE("key lifetime: an administrator vouches for the disks of one former metad host") {

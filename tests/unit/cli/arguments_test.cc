@@ -51,8 +51,8 @@ TEST_CASE("an unknown subcommand is named, with the valid ones") {
     const Arguments parsed = parse_arguments({"snapshot", "revert", "/home", "s1"});
     CHECK(parsed.exit_status == 64);
     CHECK(parsed.text ==
-          "lumeofs: unknown command 'revert'; try list, create, delete, rename, diff, schedule, "
-          "rollback (see lumeofs snapshot --help)\n");
+          "lumeofs: unknown command 'revert'; try list, create, lock, delete, rename, diff, "
+          "schedule, rollback (see lumeofs snapshot --help)\n");
     CHECK(parse_arguments({"dev", "begin"})
               .text.starts_with("lumeofs: unknown command 'begin'; try up, "));
 }

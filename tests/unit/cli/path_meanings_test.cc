@@ -98,7 +98,8 @@ TEST_CASE("outside a mount, only commands that leave the cluster unchanged take 
                                              "snapshot diff",
                                              "snapshot list",
                                              "trash list",
-                                             "verify"});
+                                             "verify",
+                                             "versions"});
 }
 
 TEST_CASE(

@@ -116,11 +116,18 @@ public:
         const Json locked = {{"path", "/d"}, {"name", "safe"}, {"lock", "1m"}};
         REQUIRE(b_.cluster.admin({"POST", "/snapshots/locked", locked}).is_ok());
         REQUIRE(a_.user.rmdir(kRootInode, "d").is_ok());
-        while (b_.cluster.leading().state().resolve(kRootInode, "d")) {
-            REQUIRE(b_.cluster.now() < end + 5 * kMinute);
+        const ApiRequest removal{"DELETE", "/snapshots", {{"path", "/d"}, {"name", "safe"}}};
+        const auto is_there = [&] { return b_.cluster.leading().state().resolve(kRootInode, "d"); };
+        while (!b_.cluster.admin(removal).is_ok()) {
+            REQUIRE(b_.cluster.now() < end + kMinute);
+            REQUIRE(is_there());
             rounds.make_one();
         }
         CHECK(b_.cluster.now() >= end);
+        while (is_there()) {
+            REQUIRE(b_.cluster.now() < end + 5 * kMinute);
+            rounds.make_one();
+        }
         CHECK(b_.cluster.leading().state().check_invariants().empty());
     }
 

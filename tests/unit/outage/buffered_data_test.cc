@@ -208,7 +208,7 @@ TEST_CASE_FIXTURE(Outage, "a recovery copy belongs to the writer, and its holes 
     const HandleId edited = away.open(copy->ino, 1)->handle;
     REQUIRE(away.write(edited, 0, {1}).is_ok());
     REQUIRE(away.close(edited).is_ok());
-    CHECK(charged() == kSize);
+    CHECK(charged() == 2 * kBlockSize);
 }
 
 TEST_CASE_FIXTURE(Outage, "a recovery copy belongs to the file's owner if its writer is unknown") {

@@ -185,15 +185,15 @@ TEST_CASE("a URL of Signature Version 2 holds only for its time, call and header
     };
     CHECK(sent("", "") == "ok");
     CHECK(sent("", "", 0) == "AccessDenied");
-    for (const auto& [from, to] : Fields{{"GET", "PUT"},
-                                         {"puppy", "kitten"},
-                                         {"john", "jane"},
-                                         {"620", "621"},
-                                         {"?", "?tagging&"},
-                                         {"?", "?x-amz-acl=a&"},
-                                         {"?", "?response-content-type=a&"},
-                                         {"Host", "x-amz-copy-source:a/b\nHost"}})
-        CHECK_MESSAGE(sent(from, to) == "SignatureDoesNotMatch", to);
+    for (const auto& change : Fields{{"GET", "PUT"},
+                                     {"puppy", "kitten"},
+                                     {"john", "jane"},
+                                     {"620", "621"},
+                                     {"?", "?tagging&"},
+                                     {"?", "?x-amz-acl=a&"},
+                                     {"?", "?response-content-type=a&"},
+                                     {"Host", "x-amz-copy-source:a/b\nHost"}})
+        CHECK_MESSAGE(sent(change.first, change.second) == "SignatureDoesNotMatch", change.second);
 }
 
 std::string form_part(const std::string& parameters, const std::string& content) {
