@@ -280,7 +280,7 @@ Status HostReplacement::join_as(Role role) {
                order({"POST", "/tokens", {{"role", role_name(role)}, {"expires", "10m"}}}));
     LFS_ASSIGN(Invitation invitation, read_invitation(joining, made["token"].text()));
     if (!journal_["zone"].text().empty()) invitation.chunkd_settings = {{"zone", journal_["zone"]}};
-    const Status joined = join_with_host(joining, invitation, {}).status();
+    Status joined = join_with_host(joining, invitation, {}).status();
     // A setup that is refused or continued leaves the token unused.
     const Status revoked = order({"DELETE", "/tokens/" + made["id"].text()}).status();
     ignore(revoked, "it expires soon, and nobody has seen it");
@@ -343,7 +343,7 @@ std::string HostReplacement::command() const {
 }
 
 std::string HostReplacement::outcome() const {
-    const std::string done = "this host has replaced " + journal_["host"].text();
+    std::string done = "this host has replaced " + journal_["host"].text();
     if (rotates()) return done + ". Reissue the keys listed above, and save cluster.key again";
     if (is_stolen()) return done;
     return done +

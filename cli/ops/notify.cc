@@ -19,7 +19,7 @@ constexpr Nanos kNotifyRetryMax = 5 * kMinute;
 
 Result<Nanos> notify_time(const Call& call, std::string_view key, const char* usual) {
     const std::string text = call[key].is_null() ? usual : call[key].text();
-    const Result<Nanos> time = parse_duration(text);
+    Result<Nanos> time = parse_duration(text);
     if (time && *time >= kSecond && *time <= kHour) return time;
     return Status(Errc::inval, format("the {} must be a time from 1s to 1h, not '{}'", key, text));
 }
