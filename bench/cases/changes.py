@@ -61,6 +61,24 @@ def change_existing_tree(site: Site) -> Outcomes:
     yield from against_first(times, 1.5)
 
 
+def remove_with_trash(site: Site) -> Outcomes:
+    """rm -rf with and without the trash, in turns."""
+    files, turns = site.files or 400, range(5)
+    times: dict[str, list[float]] = {"off": [], "1d": []}
+    with site.cluster() as system:
+        for keep in times:
+            for turn in turns:
+                make_tree(system.mounts[0] / keep / str(turn), files, 20)
+        system.drain()
+        system.admin("trash", "time", "/1d", "1d")
+        system.make_cold()
+        for turn, keep in itertools.product(turns, times):
+            tree = system.mounts[0] / keep / str(turn)
+            times[keep].append(drained_seconds(system, "rm", "-rf", tree))
+    medians = {f"trash {keep}": statistics.median(one) for keep, one in times.items()}
+    yield from against_first(medians, 1.1)
+
+
 def shared_directory(site: Site) -> Outcomes:
     """Three hosts, 10 ms apart, write small files into one directory."""
     files, modes = site.files or 80, itertools.cycle([0o600, 0o601])
@@ -94,4 +112,6 @@ def tree_jobs(site: Site) -> Outcomes:
             yield Outcome(f"{line.split()[0]}, files/s", rate, ">=", 10_000)
 
 
-CASES = [untar_with_quota_or_acl, change_existing_tree, shared_directory, tree_jobs]
+CASES = [
+    untar_with_quota_or_acl, change_existing_tree, remove_with_trash, shared_directory, tree_jobs,
+]
