@@ -225,13 +225,21 @@ void StateTransfer::reopen(const InodePtr& inode, Nanos alive_at) {
                 how);
         leases.abandon(inode->ino);
     };
+    // A mapping keeps its handle, and its pages are written back before that is released.
+    const auto may_have_old_pages =
+        [&inodes = mount_.inodes_, inode, last = mount_.inodes_.last_handle()] {
+            const auto is_inherited = [&](const auto& entry) {
+                return entry.first <= last && entry.second->inode == inode;
+            };
+            return inode->pages.has_stores || std::ranges::any_of(inodes.handles(), is_inherited);
+        };
     // The ledger gives attributes only to a file with pages. The ctime also covers cluster formats
     // without data versions, but a clock that is ahead hides a change from it.
     const auto check = [=, paged = inode->opens.attr](const Status&, const Task& end) {
         const Attr& now = inode->held->attr;
         const bool has_other_data = paged.mode != 0 && now.data_version != paged.data_version &&
                                     !planted_bug("client.restart_trusts_ctime");
-        if ((has_other_data || now.ctime_ns > alive_at) &&
+        if ((has_other_data || now.ctime_ns > alive_at) && may_have_old_pages() &&
             !planted_bug("client.restart_ignores_writers"))
             lose("changed by another client");
         end();

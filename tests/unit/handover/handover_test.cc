@@ -290,6 +290,20 @@ TEST_CASE("a dirty page survives a crash, but never overwrites another client's 
     if (first == 7) CHECK(*t.page_written == Errc::ok);
 }
 
+TEST_CASE("a restart fails no later handle of a file that nobody can have mapped any more") {
+    Succession t;
+    t.start_ledger();
+    const Opened file = t.recorded("f");
+    wire::SavedClientT state = t.crash();
+    state.alive_at_ns -= kMinute;  // its last commit looks like another client's
+    t.mount = t.resumed(state);
+    REQUIRE(t.mount->close(file.handle).is_ok());
+    const Result<Opened> again = t.mount->open(file.attr.ino);
+    REQUIRE(again.is_ok());
+    CHECK(t.mount->write(again->handle, 0, kOneByte).is_ok());
+    CHECK(t.mount->fsync(again->handle).is_ok());
+}
+
 TEST_CASE("the ledger grows, and one that could not is refused") {
     Succession t;
     t.records_max = 2 * CrashLedger::kFirstRecords;
