@@ -318,6 +318,11 @@ void NamespaceService::add_room(InodeId ino, wire::StatFsInfoT* info) const {
     const uint64_t most = info->total_bytes == 0 ? all.free : std::min(all.free, info->free_bytes);
     info->trash_bytes =
         std::min(all.used, leader_.state.in_trash().bytes) + most - std::min(most, free);
+    // Neither gives room beyond a quota.
+    if (info->total_bytes != 0) {
+        info->trash_bytes =
+            std::min(info->trash_bytes, info->free_bytes - std::min(info->free_bytes, free));
+    }
     if (info->total_bytes == 0) {
         info->total_bytes = total;
         info->free_bytes = free;
