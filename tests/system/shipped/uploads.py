@@ -45,20 +45,21 @@ def errors_keep_the_old_version():
           umask 077; lumeofs token create --name mapped --as 7:7 >configs/mapped.key
           lumeofs token create --name small --export /open/small --root >configs/small.key""")
     old = "cmp old mnt/open/small/f"
-    # Without its holes, `holey` would fit in place of the old version, but not beside it.
-    for name in ("large", "holey"):
-        sh(f"lumeofs upload {name} /open/small/f", "(?i)quota", 1)
-        sh(f"{old}; stat -c %Y mnt/open/small/f", "^1000$")
+    sh("lumeofs upload large /open/small/f", "(?i)quota", 1)
+    sh(f"{old}; stat -c %Y mnt/open/small/f", "^1000$")
+    # Holes are free, so `holey` fits in place of the old version, but not beside it.
+    sh("""lumeofs upload holey /open/small/f; cmp holey mnt/open/small/f
+          lumeofs upload old /open/small/f""")
     # This key sees no directory above the quota.
     inside = "TMPDIR=spool lumeofs upload --key configs/small.key"
-    sh(f"{inside} holey /f", "(?i)quota", 1)
+    sh(f"{inside} large /f", "(?i)quota", 1)
     sh(f"{old}; {inside.replace('spool', 'absent')} fits /f", "cannot save the old version", 1)
     sh(f"{old}; {inside} fits /f; cmp fits mnt/open/small/f; {inside} old /f; rmdir spool")
 
     # Neither another policy nor a target that cannot be read puts the old version at risk.
     mapped = "lumeofs upload --key configs/mapped.key"
-    sh(f"lumeofs policy set /open/small ec:2+1; {mapped} holey /open/small/f", "(?i)quota", 1)
-    sh(f"{old}; chmod 622 mnt/open/small/f; {mapped} holey /open/small/f", "(?i)quota", 1)
+    sh(f"lumeofs policy set /open/small ec:2+1; {mapped} large /open/small/f", "(?i)quota", 1)
+    sh(f"{old}; chmod 622 mnt/open/small/f; {mapped} large /open/small/f", "(?i)quota", 1)
     sh(f"{old}; {mapped} fits /open/small/f; cmp fits mnt/open/small/f")
     sh("ls -A mnt/open/small", r"\Af\n\Z")
     # This key can write in no directory above the file.
