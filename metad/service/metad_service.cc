@@ -14,6 +14,7 @@
 #include "metad/service/leader/export_rules.h"
 #include "metad/service/mirror_service.h"
 #include "metad/service/node_service.h"
+#include "metad/service/query_service.h"
 #include "metad/service/repair/housekeeper.h"
 #include "metad/service/repair/planner.h"
 #include "metad/service/repair/stray_copies.h"
@@ -43,6 +44,7 @@ struct MetadService::Leadership {
           marks(*leader, configs, copies),
           names(*leader, sessions, mirror, [this] { marks.tick_soon(); }),
           mirror(*leader, sessions, names, housekeeper),
+          queries(*leader, sessions, mirror),
           old(*leader, sessions),
           nodes(*leader,
                 configs,
@@ -118,6 +120,7 @@ struct MetadService::Leadership {
     MarkTrimmer marks;
     NamespaceService names;
     MirrorService mirror;
+    QueryService queries;
     OldMetadata old;
     NodeService nodes;
     Housekeeper housekeeper;
@@ -332,7 +335,7 @@ void MetadService::on_request(RpcPeer& peer, RpcRequest request) {
         if (leadership->early.empty()) serve_early();
         leadership->early.emplace_back(peer.shared_from_this(), std::move(request));
     } else if (method == Method::query) {
-        leadership->names.handle_query(peer, request);
+        leadership->queries.handle(peer, request);
     } else if (method == Method::mutation) {
         leadership->names.handle_mutation(peer, request);
     } else if (method == Method::session) {

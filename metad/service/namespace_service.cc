@@ -4,17 +4,18 @@
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <map>
 #include <utility>
 
 #include "common/base/planted_bug.h"
-#include "common/wire/codec.h"
 #include "common/wire/footprint.h"
 #include "metad/namespace/records/write_fence.h"
+#include "metad/service/chunks/new_chunks.h"
 #include "metad/service/leader/policy_check.h"
 #include "metad/service/leader/preload.h"
 #include "metad/service/mirror_service.h"
 #include "metad/service/mutation_checks.h"
+#include "metad/service/mutation_commands.h"
+#include "metad/service/mutation_replies.h"
 #include "metad/service/sessions/conflicts.h"
 #include "metad/service/sessions/export_guard.h"
 #include "metad/service/sessions/recovery_directories.h"
@@ -34,21 +35,6 @@ bool has_grants(const wire::MetaReplyT* reply) {
 
 }  // namespace
 
-// An export of the configuration is that of the address from which the session has attached.
-LiveSession* NamespaceService::asker_of(const RpcPeer& peer,
-                                        SessionId id,
-                                        const Responder& responder) {
-    LiveSession* session = leader_.session_of(peer, id);
-    // An earlier connection may still deliver a mutation that the client has withdrawn since.
-    const bool is_elsewhere = session && session->peer.get() != &peer &&
-                              (session->outage.resumes || !leader_.settings.exports->empty());
-    if (session && session->attached && !is_elsewhere) return session;
-    const Status why =
-        session ? Status(Errc::unavailable, "attach first") : sessions_.dormant().why_inactive(id);
-    responder.reply_ok(error_reply(why.code(), why.text()));
-    return nullptr;
-}
-
 void NamespaceService::handle_mutation(const RpcPeer& peer, const RpcRequest& request) {
     auto message = wire::decode<wire::Mutation>(request.body);
     if (!message) {
@@ -58,7 +44,7 @@ void NamespaceService::handle_mutation(const RpcPeer& peer, const RpcRequest& re
     auto run = std::make_shared<RunningMutation>();
     run->mutation = std::move(*message);
     run->session = SessionId{run->mutation.session};
-    LiveSession* session = asker_of(peer, run->session, request.responder);
+    LiveSession* session = sessions_.asker_of(peer, run->session, request.responder);
     if (!session) return;
     const uint32_t slot = run->mutation.slot;
     if (slot >= kSlotsPerSession) {
@@ -175,7 +161,7 @@ std::optional<MutationPhase> NamespaceService::check_slot(const RunningPtr& run)
     const bool opens = stored.attr && mutation.op.AsMake();
     if (opens && revoke_covers(run, {InodeId{stored.attr->ino}})) return Phase::suspended;
     run->reply = MutationReply(std::move(stored));
-    add_volatile_parts(run);
+    add_volatile_parts(leader_, sessions_, *run);
     return Phase::answer;
 }
 
@@ -324,35 +310,12 @@ MutationPhase NamespaceService::validate(const RunningPtr& run) {
 }
 
 MutationPhase NamespaceService::propose_single(const RunningPtr& run) {
-    wire::ApplyMutationT command;
-    command.trash_ns = leader_.settings.trash;
-    if (auto* op = run->mutation.op.AsAllocate()) {
-        const InodeId ino{op->ino};
-        const auto missing = leader_.state.missing_chunks(ino, op->first, op->count, run->session);
-        if (Status placed = place_chunks(leader_, ino, missing, &command.placements);
-            !placed.is_ok()) {
-            return run->refuse(placed);
-        }
-        place_copies(leader_, ino, &command.placements);
-        prepare_spares(leader_, ino, op, &command.placements);
-    }
-    for (InodeId ino : run->targets) command.recalled.push_back(ino.value);
-    for (InodeId victim : leader_.state.victims(run->mutation)) {
-        command.recalled.push_back(victim.value);
-        // A file that a rename replaces can be opened for a moment longer, by those who have just
-        // looked its name up: open(2) of a name that is always there must not fail. The inode that
-        // a Make on its way finds is open before we hear of it.
-        const auto attr = leader_.state.inode(victim);
-        const bool file = attr && (S_ISREG(attr->mode) || S_ISLNK(attr->mode));
-        const bool wanted = file && (wire::may_replace(run->mutation.op) || opening_ > 0);
-        if (wanted || leader_.leases.is_open(victim)) command.openers.push_back(victim.value);
-        sessions_.orphans().add_holds(victim, &command.holds);
-    }
-    const std::vector<wire::OrphanHold> holds = command.holds;
+    auto command = single_command(leader_, sessions_, *run, opening_ > 0);
+    if (!command) return run->refuse(command.status());
+    const std::vector<wire::OrphanHold> holds = command->holds;
     run->directories = sessions_.news().concerned(run->mutation);
-    command.mutation = std::make_unique<wire::MutationT>(run->mutation);
     wire::CommandOpUnion op;
-    op.Set(std::move(command));
+    op.Set(std::move(*command));
     const auto* make = run->mutation.op.AsMake();
     const int opens = make != nullptr && make->open_flags != 0 ? 1 : 0;
     opening_ += opens;
@@ -400,7 +363,7 @@ MutationPhase NamespaceService::complete_single(const RunningPtr& run) {
         if (const auto* made = run->reply.read())
             sessions_.directories().on_mkdir(run->session, *made);
     }
-    add_volatile_parts(run);
+    add_volatile_parts(leader_, sessions_, *run);
     run->is_applied = code == Errc::ok;
     if (run->is_applied && run->mutation.op.AsStartTreeJob()) on_tree_job();
     if (const auto* set = run->mutation.op.AsSetAttr(); set && set->lost_at_version != 0)
@@ -411,7 +374,7 @@ MutationPhase NamespaceService::complete_single(const RunningPtr& run) {
 
 void NamespaceService::notify_single(const RunningPtr& run) {
     const auto go_on = [this, run](bool read_leases) {
-        add_changes(run, read_leases);
+        add_changes(leader_, sessions_, *run, read_leases);
         advance(run, Phase::answer);
     };
     const auto parent_version = [this, run]() -> std::optional<uint64_t> {
@@ -430,40 +393,12 @@ void NamespaceService::notify_single(const RunningPtr& run) {
 }
 
 MutationPhase NamespaceService::propose_batch(const RunningPtr& run) {
-    wire::ApplyMutationT command;
-    command.mutation = std::make_unique<wire::MutationT>(run->mutation);
-    command.trash_ns = leader_.settings.trash;
-    sessions_.directories().check(run->session, command.mutation->batch.get());
-    sessions_.loans().restrict(run->session, command.mutation->batch.get());
-    command.mutation->op.Reset();
-    command.mutation->batch->seen.clear();
+    wire::CommandOpUnion op;
+    op.Set(batch_command(leader_, sessions_, *run));
     if (run->replays) {
-        command.mutation->batch->ops.front()->refused = 0;
         run->directories = sessions_.news().concerned(run->mutation);
         sessions_.gates().proposed(run->mutation.op);
     }
-    ExportGuard(leader_, run->session).check(command.mutation->batch.get());
-    std::map<uint64_t, InodeId> heirs;  // inodes of this batch, and whose policy they get
-    const auto like = [&heirs](uint64_t ino) {
-        return heirs.contains(ino) ? heirs[ino] : InodeId{ino};
-    };
-    const Nanos latest = leader_.latest_time();
-    for (const auto& logged : command.mutation->batch->ops) {
-        logged->time_ns = std::min(logged->time_ns, latest);
-        logged->placements.clear();
-        if (const auto* make = logged->op.AsMake(); make && leader_.state.has_policies())
-            heirs[logged->ino] = like(make->parent);
-        auto* allocate = logged->op.AsAllocate();
-        if (!allocate || logged->refused != 0 || !wire::fits_batch(logged->op)) continue;
-        // The file may not be there yet, so each piece gets a place.
-        std::vector<uint32_t> indices;
-        for (uint32_t i = 0; i < allocate->count; ++i) indices.push_back(allocate->first + i);
-        logged->refused = static_cast<uint16_t>(
-            place_chunks(leader_, like(allocate->ino), indices, &logged->placements).code());
-        prepare_spares(leader_, like(allocate->ino), allocate, &logged->placements);
-    }
-    wire::CommandOpUnion op;
-    op.Set(std::move(command));
     leader_.propose_raw(std::move(op), [this, run](Result<Bytes> reply) {
         advance(run, take_reply(run, std::move(reply)));
     });
@@ -486,69 +421,6 @@ void NamespaceService::notify_batch(const RunningPtr& run) {
     if (!failed && !run->directories.empty())
         sessions_.news().tell(run->mutation, run->directories, [] {});
     advance(run, Phase::answer);
-}
-
-// Adds the part that only this leader's memory knows: the lease that comes with an open.
-void NamespaceService::add_volatile_parts(const RunningPtr& run) {
-    const auto* make = run->mutation.op.AsMake();
-    if (!make || make->open_flags == 0 || run->reply.code() != Errc::ok) return;
-    LiveSession* session = leader_.sessions.active(run->session);
-    wire::MetaReplyT* message = run->reply.edit();
-    if (!session || !message || !message->attr) return;
-    const InodeId ino{message->attr->ino};
-    // The reply stored with the slot is as old as the command. A lease that is given now needs the
-    // file as it is now; a file that is gone meanwhile gets none.
-    auto now = leader_.state.inode(ino);
-    if (!now) return;
-    message->attr = std::make_unique<wire::AttrT>(std::move(*now));
-    const bool writer = (make->open_flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
-    if (const Status no = ExportGuard(leader_, run->session).check_data(ino, writer); !no.is_ok()) {
-        run->reply = MutationReply(no);
-        return;
-    }
-    // If it was there already its lease may have to be recalled first: complete_open() grants none
-    // then, and the client asks for it when it needs it.
-    sessions_.files().complete_open(*session, ino, writer, message);
-    session->answered[run->mutation.slot] = {run->mutation.sequence, run->reply.bytes()};
-}
-
-// The answer keeps the session's knowledge of the inodes that it has changed up to date, as they
-// are *now*: entries of the same batch may have changed them once more. An inode that somebody else
-// is changing is not kept. The quota room must include all growth that the mount sees committed.
-void NamespaceService::add_changes(const RunningPtr& run, bool read_leases) {
-    LiveSession* session = leader_.sessions.active(run->session);
-    if (!session || run->reply.code() != Errc::ok) return;
-    wire::MetaReplyT* message = run->reply.edit();
-    if (!message) return;
-    if (message->attr) {
-        if (auto now = leader_.state.inode(InodeId{message->attr->ino})) {
-            if (message->quota) leader_.state.add_quota_rooms(InodeId{now->ino}, message);
-            *message->attr = *now;
-            if (read_leases) keep_changed(*session, *now, message);
-        }
-    }
-    for (InodeId ino : run->touched) {
-        auto now = leader_.state.inode(ino);
-        if (now) {
-            if (read_leases) keep_changed(*session, *now, message);
-        } else {
-            now.emplace();
-            now->ino = ino.value;
-        }
-        message->changed.push_back(std::make_unique<wire::AttrT>(*now));
-    }
-    ExportGuard guard(leader_, run->session);
-    guard.add_xattrs(message);
-    if (const InodeId ino = wire::attributes_changed_by(run->mutation.op)) {
-        const InodeId directory = leader_.state.directory_of(ino);
-        if (directory && guard.check_inside(directory).is_ok())
-            message->directory = directory.value;
-    }
-    if (message->grant_number == 0) message->grant_number = ++session->grants;
-    // This may answer other requests, which must get later numbers (N15).
-    for (const auto& attr : message->changed) {
-        if (attr->mode == 0) leader_.readers.give_back(run->session, InodeId{attr->ino});
-    }
 }
 
 void NamespaceService::answer(const RunningPtr& run) {

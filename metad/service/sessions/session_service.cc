@@ -75,6 +75,21 @@ SessionService::SessionService(Leader& leader, ConfigService& configs)
     recovery_.check();
 }
 
+// An export of the configuration is that of the address from which the session has attached.
+LiveSession* SessionService::asker_of(const RpcPeer& peer,
+                                      SessionId id,
+                                      const Responder& responder) {
+    LiveSession* session = leader_.session_of(peer, id);
+    // An earlier connection may still deliver a mutation that the client has withdrawn since.
+    const bool is_elsewhere = session && session->peer.get() != &peer &&
+                              (session->outage.resumes || !leader_.settings.exports->empty());
+    if (session && session->attached && !is_elsewhere) return session;
+    const Status why =
+        session ? Status(Errc::unavailable, "attach first") : dormant_.why_inactive(id);
+    responder.reply_ok(error_reply(why.code(), why.text()));
+    return nullptr;
+}
+
 void SessionService::handle(const std::shared_ptr<RpcPeer>& peer, const RpcRequest& request) {
     auto message = wire::decode<wire::SessionRequest>(request.body);
     if (!message) {

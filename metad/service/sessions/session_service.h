@@ -20,6 +20,7 @@
 #include "metad/service/sessions/file_leases.h"
 #include "metad/service/sessions/loan_recalls.h"
 #include "metad/service/sessions/orphan_keeper.h"
+#include "metad/service/sessions/read_grants.h"
 
 namespace lumeofs::metad {
 
@@ -30,6 +31,8 @@ public:
     SessionService(Leader& leader, ConfigService& configs);
 
     void handle(const std::shared_ptr<RpcPeer>& peer, const RpcRequest& request);
+    // The attached session of a query or a mutation. Null: the request has been refused.
+    LiveSession* asker_of(const RpcPeer& peer, SessionId id, const Responder& responder);
     // The link is gone; its sessions stay until their time is over.
     void peer_closed(const RpcPeer* peer) { dormant_.peer_closed(peer); }
     // Every 100 ms or so: recalls that are not obeyed, silent sessions, fences that are complete.
@@ -49,6 +52,7 @@ public:
     LockService& locks() { return locks_; }
     DirectoryNews& news() { return news_; }
     DirectoryLeases& directories() { return directories_; }
+    ReadGrants& read_grants() { return read_grants_; }
     LoanRecalls& loans() { return loans_; }
     Gates& gates() { return gates_; }
     KeyMemory& memory() { return memory_; }
@@ -87,6 +91,7 @@ private:
     DirectoryNews news_{leader_};
     Gates gates_{leader_, [this] { return fencing_.all_known(); }};
     DirectoryLeases directories_{leader_, gates_};
+    ReadGrants read_grants_{leader_, directories_};
     SessionRecovery recovery_{leader_};
     MirrorHoldBack hold_back_{leader_};
     SessionFencing fencing_{leader_, locks_, recovery_, [this] { tick(); }};

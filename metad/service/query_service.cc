@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The queries of NamespaceService.
+#include "metad/service/query_service.h"
+
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -8,7 +9,6 @@
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
-#include "common/wire/permission_lease.h"
 #include "common/wire/views.h"
 #include "metad/service/leader/addresses.h"
 #include "metad/service/leader/cluster_space.h"
@@ -26,25 +26,9 @@ bool needs_freed_space(const wire::StatFsT& op, const wire::StatFsInfoT& room) {
            op.growth <= room.total_bytes;
 }
 
-// Another session may have logged changes of such a directory. Its own query has them committed.
-void collapse_covered(const DirectoryLeases& leases, SessionId session, wire::MetaReplyT* page) {
-    std::vector<std::unique_ptr<wire::DirEntryT>> kept;
-    uint8_t depth_max = UINT8_MAX;
-    for (auto& entry : page->entries) {
-        wire::EntryDetailsT& details = *entry->details;
-        if (details.depth > depth_max) continue;
-        const bool collapses =
-            details.is_expanded && leases.is_covered(session, InodeId{entry->ino});
-        depth_max = collapses ? details.depth : UINT8_MAX;
-        if (collapses) details.is_expanded = false;
-        kept.push_back(std::move(entry));
-    }
-    page->entries = std::move(kept);
-}
-
 }  // namespace
 
-struct NamespaceService::Asked {
+struct QueryService::Asked {
     wire::QueryT query;
     Responder responder;
     Trace trace;
@@ -71,13 +55,13 @@ static std::vector<InodeId> inodes_along(StateMachine& state, const wire::FindPa
     return inodes;
 }
 
-void NamespaceService::handle_query(const RpcPeer& peer, const RpcRequest& request) {
+void QueryService::handle(const RpcPeer& peer, const RpcRequest& request) {
     auto message = wire::decode<wire::Query>(request.body);
     if (!message) {
         request.responder.reply_ok(error_reply(Errc::protocol, message.status().text()));
         return;
     }
-    LiveSession* session = asker_of(peer, SessionId{message->session}, request.responder);
+    LiveSession* session = sessions_.asker_of(peer, SessionId{message->session}, request.responder);
     if (!session) return;
     if (!leader_.passes.may_work(session->credential, 1))
         return request.responder.reply_ok(error_reply(Errc::busy, Passes::kOverLimit));
@@ -97,7 +81,7 @@ void NamespaceService::handle_query(const RpcPeer& peer, const RpcRequest& reque
 }
 
 // The inode whose writer must be heard before the answer.
-InodeId NamespaceService::target_of(const wire::QueryT& query) {
+InodeId QueryService::target_of(const wire::QueryT& query) {
     switch (query.op.type) {
         case wire::QueryOp::Lookup: {
             const wire::LookupT& op = *query.op.AsLookup();
@@ -128,7 +112,7 @@ InodeId NamespaceService::target_of(const wire::QueryT& query) {
 // A session that asks for attributes is shown them with the changes that another session has
 // buffered; else these must be in the state before anything is answered. A look-up whose name means
 // another inode after the wait starts over.
-void NamespaceService::query(const std::shared_ptr<Asked>& asked) {
+void QueryService::query(const std::shared_ptr<Asked>& asked) {
     const SessionId session{asked->query.session};
     if (is_for_mirror(asked) || !read_rows(asked) || is_refused(*asked)) return;
     if (asked->query.view != wire::kLiveView) return send(*asked, asked->take_rows(leader_.state));
@@ -160,7 +144,7 @@ void NamespaceService::query(const std::shared_ptr<Asked>& asked) {
 }
 
 // False: the query starts over when the missing pages are in memory.
-bool NamespaceService::read_rows(const std::shared_ptr<Asked>& asked) {
+bool QueryService::read_rows(const std::shared_ptr<Asked>& asked) {
     wire::QueryT& query = asked->query;
     if (query.op.AsGetNodes()) return true;
     const auto read = [&] {
@@ -180,7 +164,7 @@ bool NamespaceService::read_rows(const std::shared_ptr<Asked>& asked) {
 
 // True: the mirror has answered it, or it waits for a cut. A file that the asker still has a lease
 // of is as it was before; and the recall of that lease may wait for this very read [57].
-bool NamespaceService::is_for_mirror(const std::shared_ptr<Asked>& asked) {
+bool QueryService::is_for_mirror(const std::shared_ptr<Asked>& asked) {
     const SessionId session{asked->query.session};
     if (const auto* question = asked->query.op.AsAskMirror()) {
         if (!mirror_.preload(session, *question, [this, asked] { query(asked); })) return true;
@@ -201,7 +185,7 @@ bool NamespaceService::is_for_mirror(const std::shared_ptr<Asked>& asked) {
 }
 
 // True: it is answered. A session that has gone meanwhile has no export to be held to.
-bool NamespaceService::is_refused(const Asked& asked) {
+bool QueryService::is_refused(const Asked& asked) {
     const SessionId session{asked.query.session};
     const Status no = leader_.sessions.contains(session)
                           ? ExportGuard(leader_, session).check(asked.query)
@@ -211,7 +195,7 @@ bool NamespaceService::is_refused(const Asked& asked) {
 }
 
 // True: the query starts over when another session has sent its log.
-bool NamespaceService::waits_for_logs(const std::shared_ptr<Asked>& asked, InodeId target) {
+bool QueryService::waits_for_logs(const std::shared_ptr<Asked>& asked, InodeId target) {
     const InodeId subject = wire::subject_of(asked->query.op);
     if (!subject) return false;
     std::vector<InodeId> inodes{subject};
@@ -236,7 +220,7 @@ bool NamespaceService::waits_for_logs(const std::shared_ptr<Asked>& asked, Inode
 }
 
 // Lays over the attributes that the holder of the write lease has changed and not committed yet.
-void NamespaceService::lay_over(const wire::AttrT& shown, wire::AttrT* attr) {
+void QueryService::lay_over(const wire::AttrT& shown, wire::AttrT* attr) {
     if (shown.mode == 0) return merge_shown(shown, attr);
     attr->flags &= ~InodeFlags::kDataPending;  // its writer responds
     attr->size = shown.size;
@@ -249,7 +233,7 @@ void NamespaceService::lay_over(const wire::AttrT& shown, wire::AttrT* attr) {
     attr->ctime_ns = std::max(attr->ctime_ns, shown.ctime_ns);
 }
 
-void NamespaceService::answer_query(Asked& asked, const wire::AttrT* shown) {
+void QueryService::answer_query(Asked& asked, const wire::AttrT* shown) {
     const wire::QueryT& query = asked.query;
     const SessionId session{query.session};
     wire::MetaReplyT reply;
@@ -295,11 +279,11 @@ void NamespaceService::answer_query(Asked& asked, const wire::AttrT* shown) {
         if (op->growth != 0 && op->ino != kRootInode.value)
             leader_.state.note_growth(InodeId{op->ino}, op->growth, leader_.cluster_time());
     }
-    keep_answer(query, &reply);
+    sessions_.read_grants().keep_answer(query, &reply);
     send(asked, std::move(reply));
 }
 
-void NamespaceService::send(const Asked& asked, wire::MetaReplyT reply) {
+void QueryService::send(const Asked& asked, wire::MetaReplyT reply) {
     const SessionId session{asked.query.session};
     if (const auto* op = asked.query.op.AsGetXattr(); op && reply.attr)
         ExportGuard(leader_, session).give_out_xattr(op->name, reply.attr->mode, &reply.data);
@@ -310,7 +294,7 @@ void NamespaceService::send(const Asked& asked, wire::MetaReplyT reply) {
 }
 
 // The room of the chunkds, at the cost of the inode's policy. A quota may leave less.
-void NamespaceService::add_room(InodeId ino, wire::StatFsInfoT* info) const {
+void QueryService::add_room(InodeId ino, wire::StatFsInfoT* info) const {
     const Policy policy = leader_.state.policy_of(ino);
     const ClusterSpace all = cluster_space(leader_, policy, false);
     const auto [total, used, free] = final_class_space(leader_, policy).value_or(all);
@@ -329,96 +313,6 @@ void NamespaceService::add_room(InodeId ino, wire::StatFsInfoT* info) const {
     } else if (info->free_bytes > free) {
         info->total_bytes -= std::exchange(info->free_bytes, free) - free;
     }
-}
-
-void NamespaceService::keep_changed(LiveSession& session,
-                                    const wire::AttrT& attr,
-                                    wire::MetaReplyT* reply) {
-    if (attr.nlink == 0) return;  // N20
-    if (!sessions_.directories().is_covered(session.id, InodeId{attr.ino}))
-        keep(session, InodeId{attr.ino}, attr.mode, reply);
-}
-
-// Requires: no other session's directory covers it.
-void NamespaceService::keep(LiveSession& session,
-                            InodeId ino,
-                            uint32_t mode,
-                            wire::MetaReplyT* reply) {
-    if (S_ISDIR(mode)) DirectoryNews::shown(session, ino);
-    if (!S_ISDIR(mode) && leader_.leases.written_by_other(session.id, ino)) return;
-    // Its leases end without a recall when it is freed, but the trash can bring it back (N20).
-    if (reply->attr && reply->attr->ino == ino.value && reply->attr->nlink == 0) return;
-    if (!leader_.readers.grant(session.id, ino, leader_.loop.now())) return;
-    reply->kept.push_back(ino.value);
-}
-
-// False: another session may change the inode in its log, so it must not be cached (N11).
-bool NamespaceService::keep_uncovered(LiveSession& session,
-                                      InodeId ino,
-                                      uint32_t mode,
-                                      wire::MetaReplyT* reply) {
-    if (sessions_.directories().is_covered(session.id, ino) &&
-        !planted_bug("metad.covered_is_cached")) {
-        if (S_ISDIR(mode)) DirectoryNews::shown(session, ino);
-        return false;
-    }
-    keep(session, ino, mode, reply);
-    return true;
-}
-
-// A file that has a name here is nobody's alone in another directory.
-void NamespaceService::answer_listing(LiveSession& session,
-                                      const wire::ReadDirT& op,
-                                      wire::MetaReplyT* reply) {
-    const InodeId directory{op.ino};
-    const DirectoryLeases& directories = sessions_.directories();
-    const bool is_prefetch = op.prefetch && !op.write;
-    if (is_prefetch && (directories.is_covered(session.id, directory) ||
-                        directories.is_reserved(session.id, directory) ||
-                        !leader_.readers.grant(session.id, directory, leader_.loop.now()))) {
-        *reply = {};  // N16
-        return;
-    }
-    const bool covered = !keep_uncovered(session, directory, S_IFDIR, reply);
-    for (const auto& entry : reply->entries) {
-        const InodeId ino{entry->ino};
-        if (leader_.leases.written_by_other(session.id, ino)) entry->attr.reset();
-        if (is_prefetch && directories.is_reserved(session.id, ino)) entry->attr.reset();
-        if (!entry->attr) continue;
-        if (!covered || S_ISDIR(entry->attr->mode)) keep(session, ino, entry->attr->mode, reply);
-    }
-    if (op.write) sessions_.directories().find_alone(session, reply);
-}
-
-void NamespaceService::keep_answer(const wire::QueryT& query, wire::MetaReplyT* reply) {
-    LiveSession* session = leader_.sessions.active(SessionId{query.session});
-    if (!session) return;
-    const bool found = reply->errc == 0;
-    if (const auto* op = query.op.AsLookup()) {
-        if (found || reply->errc == static_cast<uint16_t>(Errc::noent)) {
-            keep_uncovered(*session, InodeId{op->parent}, S_IFDIR, reply);
-        }
-        if (found && reply->attr) {
-            keep_uncovered(*session, InodeId{reply->attr->ino}, reply->attr->mode, reply);
-        }
-    } else if (const auto* get = query.op.AsGetAttr()) {
-        const InodeId ino{get->ino}, permissions = wire::permission_lease_of(ino);
-        if (found && keep_uncovered(*session, ino, reply->attr->mode, reply) &&
-            reply->kept.empty() && S_ISDIR(reply->attr->mode) && reply->attr->nlink > 0 &&
-            leader_.leases.held(session->id, ino) != Lease::write &&
-            leader_.readers.grant(session->id, permissions, leader_.loop.now()))
-            reply->kept.push_back(permissions.value);
-    } else if (const auto* list = query.op.AsReadDir(); list && found && reply->attr) {
-        answer_listing(*session, *list, reply);
-    } else if (query.op.AsReadSorted()) {
-        collapse_covered(sessions_.directories(), session->id, reply);
-        for (const auto& entry : reply->entries) {
-            if (leader_.leases.written_by_other(session->id, InodeId{entry->ino}))
-                entry->attr.reset();
-        }
-    }
-    reply->read_lease_limit = static_cast<uint32_t>(leader_.readers.limit(session->id));
-    if (!reply->kept.empty()) reply->grant_number = ++session->grants;
 }
 
 }  // namespace lumeofs::metad
