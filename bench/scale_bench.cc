@@ -14,7 +14,7 @@
 #include "common/base/release.h"
 #include "common/env/daemon.h"
 #include "common/env/real_loop.h"
-#include "metad/service/chunks/new_chunks.h"
+#include "metad/chunks/configs/new_chunks.h"
 #include "metad/service/metad_service.h"
 
 using namespace lumeofs;
@@ -105,14 +105,14 @@ void leader_terms(Alone& volume, Terms& terms) {
         MetadService service(loop, volume, *volume.state, {}, Prng(1));
         terms.time("start of a leader", 1, 500'000, [&] { volume.lead(true); });
         Leader& leader = *service.leader();
-        for (auto& [id, node] : leader.nodes) {
+        for (auto& [id, node] : leader.chunkds.nodes) {
             node.last_beat = loop.now();
             node.total_bytes = node.free_bytes = uint64_t{20} << 40;
         }
-        if (leader.nodes.empty()) return;
+        if (leader.chunkds.nodes.empty()) return;
         terms.time("placement of a chunk", 1'000, 100, [&] {
             Placements chosen;
-            LFS_ASSERT(place_chunks(leader, kRootInode, {0}, &chosen).is_ok());
+            LFS_ASSERT(place_chunks(leader.chunkds, kRootInode, {0}, &chosen).is_ok());
         });
     });
     loop.stop();

@@ -11,7 +11,7 @@
 #include "common/base/words.h"
 #include "common/config/read_setting.h"
 #include "common/env/host_lookup.h"
-#include "metad/service/leader/export_rules.h"
+#include "metad/leader/export_rules.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -15,7 +15,7 @@
 #include "common/config/auth_config.h"
 #include "common/env/file_system.h"
 #include "common/env/http_companion.h"
-#include "metad/service/leader/exports.h"
+#include "metad/leader/exports.h"
 
 namespace lumeofs::metad {
 

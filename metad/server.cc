@@ -12,8 +12,8 @@
 #include "common/wire/frame.h"
 #include "common/wire/method.h"
 #include "metad/idle_probe.h"
-#include "metad/service/leader/cluster_settings.h"
-#include "metad/service/leader/porter.h"
+#include "metad/leader/cluster_settings.h"
+#include "metad/leader/porter.h"
 #include "metad/volumes.h"
 
 namespace lumeofs::metad {

@@ -19,7 +19,7 @@
 #include "common/env/transport.h"
 #include "metad/config.h"
 #include "metad/history_file.h"
-#include "metad/service/leader/disk_room.h"
+#include "metad/leader/disk_room.h"
 
 namespace lumeofs {
 class Lanes;

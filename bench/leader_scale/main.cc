@@ -164,7 +164,8 @@ void await_rest(Site& site) {
     metad::MetadService& service = site.leader().server->service();
     site.until("the copies to end", [&] {
         const metad::Leader* leader = service.leader();
-        return leader && leader->pace.under_way().empty() && !leader->pace.repairs(site.loop.now());
+        return leader && leader->chunkds.pace.under_way().empty() &&
+               !leader->chunkds.pace.repairs(site.loop.now());
     });
 }
 

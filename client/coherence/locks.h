@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Locks: those of the programs on this mount. metad/service/sessions/lock_service.h tells the
+// Locks: those of the programs on this mount. metad/sessions/lock_service.h tells the
 // protocol.
 //
 // Under the lock lease of a file all is decided here, without a message. A program that has to wait

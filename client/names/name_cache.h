@@ -80,7 +80,7 @@ public:
     bool is_changing(InodeId ino) const { return changing_.contains(ino); }
     bool has_changing_names(InodeId dir) const;
 
-    // --- under write leases of directories (metad/service/sessions/directory_leases.h)
+    // --- under write leases of directories (metad/sessions/directory_leases.h)
     bool writes(InodeId dir) const;      // and may change it from memory now
     bool is_written(InodeId dir) const;  // whatever else goes on there
     InodeId cover(InodeId ino) const;    // the directory under which it may be changed so; 0: none

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // WrittenDirectories: the write leases of directories at this mount
-// (metad/service/sessions/directory_leases.h).
+// (metad/sessions/directory_leases.h).
 //
 //   none      a change wants it, and the leader grants it with a page of the listing   -> held
 //             the directory is made in the log                                         -> held

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // OpenReporter: tells the leader, with each renewal, which files are open and not merely cached
-// (metad/service/sessions/open_file_register.h). It sends only changes.
+// (metad/sessions/open_file_register.h). It sends only changes.
 // single-thread: the loop.
 #pragma once
 

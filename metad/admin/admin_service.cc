@@ -7,7 +7,7 @@
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/managers.h"
 #include "metad/backup/keeper.h"
-#include "metad/service/leader/porter.h"
+#include "metad/leader/porter.h"
 
 namespace lumeofs::metad {
 namespace {

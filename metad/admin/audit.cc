@@ -4,7 +4,7 @@
 #include "common/base/text.h"
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
-#include "metad/service/leader/porter.h"
+#include "metad/leader/porter.h"
 
 namespace lumeofs::metad {
 namespace {

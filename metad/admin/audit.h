@@ -9,7 +9,7 @@
 
 #include "common/admin/router.h"
 #include "common/env/file_system.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 
 namespace lumeofs::metad {
 

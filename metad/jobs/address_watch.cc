@@ -20,14 +20,15 @@ void AddressWatch::tick() {
 }
 
 void AddressWatch::probe_suspects() {
-    for (const NodeId node : leader_.complaints.take_by_clients()) suspects_.try_emplace(node);
+    for (const NodeId node : leader_.chunkds.complaints.take_by_clients())
+        suspects_.try_emplace(node);
     if (suspects_.empty()) return;
     for (const NodeRow& row : leader_.node_rows()) {
         const auto found = suspects_.find(row.id);
         if (found == suspects_.end() || found->second.is_probed) continue;
-        if (!leader_.nodes.usable(row.id)) {
+        if (!leader_.chunkds.nodes.usable(row.id)) {
             probed(row.id, true);  // a server that is down is handled by its lease
-        } else if (leader_.nodes.heard(row.id)) {
+        } else if (leader_.chunkds.nodes.heard(row.id)) {
             found->second.is_probed = true;
             asker_.probe(row.address, leader_.guarded([this, node = row.id](bool answers) {
                 probed(node, answers);
@@ -39,13 +40,13 @@ void AddressWatch::probe_suspects() {
 void AddressWatch::probed(NodeId node, bool answers) {
     if (answers) {
         suspects_.erase(node);
-        return leader_.complaints.note_reached(node);
+        return leader_.chunkds.complaints.note_reached(node);
     }
     Suspect& suspect = suspects_.at(node);
     suspect.is_probed = false;
-    if (++suspect.failures < kProbes || leader_.complaints.is_unreachable(node)) return;
+    if (++suspect.failures < kProbes || leader_.chunkds.complaints.is_unreachable(node)) return;
     LFS_LOG(warn, "{} accepts no connections: other replicas take over", chunkd_name(node));
-    leader_.complaints.note_unreachable(node);
+    leader_.chunkds.complaints.note_unreachable(node);
 }
 
 bool AddressWatch::has_metad_moved() {

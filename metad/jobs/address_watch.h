@@ -3,7 +3,7 @@
 //
 // A chunkd behind a firewall still sends heartbeats. When clients cannot connect to it, the leader
 // tries too, so that no single client can have it replaced. After kProbes failures in a row it is
-// unreachable (metad/service/leader/complaints.h), until a probe succeeds.
+// unreachable (metad/chunks/state/complaints.h), until a probe succeeds.
 //
 // Clients and chunkds receive the metads' addresses when the version of the nodes changes, so that
 // version is raised when a metad has moved.

@@ -7,7 +7,7 @@
 #include "common/base/inode_flags.h"
 #include "common/wire/write_name.h"
 #include "metad/jobs/base/chunkd_queries.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -65,14 +65,14 @@ void BlockRecount::count_next() {
 }
 
 void BlockRecount::correct(File file, const wire::Recount& count) {
-    leader_.readers.block(file.ino);
-    leader_.readers.recall_others({}, file.ino, leader_.loop.now(), [=, this] {
+    leader_.clients.readers.block(file.ino);
+    leader_.clients.readers.recall_others({}, file.ino, leader_.loop.now(), [=, this] {
         wire::ApplyTakeT command;
         command.recounted = std::make_unique<wire::Recount>(count);
         wire::CommandOpUnion op;
         op.Set(std::move(command));
         leader_.propose(std::move(op), [=, this](const Result<wire::MetaReplyT>& reply) {
-            leader_.readers.unblock(file.ino);
+            leader_.clients.readers.unblock(file.ino);
             reply ? proceed(file) : retry_later(file);
         });
     });

@@ -8,8 +8,8 @@
 #include "common/base/inode_flags.h"
 #include "metad/jobs/base/paths.h"
 #include "metad/service/namespace_service.h"
-#include "metad/service/sessions/export_guard.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/sessions/export_guard.h"
+#include "metad/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -34,7 +34,7 @@ IncompleteFiles::IncompleteFiles(const JobContext& context)
 void IncompleteFiles::tick() {
     if (sessions_.recovery().is_running()) return;
     fenced_.clear();
-    for (const auto& [id, session] : leader_.sessions) {
+    for (const auto& [id, session] : leader_.clients.sessions) {
         if (session.ending || session.lapse == Lapse::committed) fenced_.push_back(id);
     }
     const bool was_full = found_.size() == kIncompleteKept;
@@ -46,8 +46,8 @@ void IncompleteFiles::tick() {
     if (std::exchange(seen_fence_, fence).value_or(fence) != fence) begin(newest_);
     // A fast pass is never restarted, so that it reaches the oldest inodes.
     if (pass_ == Pass::fast) return;
-    const std::pair losses(fence, leader_.leases.expects_strangers());
-    const std::pair activity(leader_.state.last_now_ns(), leader_.leases.count());
+    const std::pair losses(fence, leader_.clients.leases.expects_strangers());
+    const std::pair activity(leader_.state.last_now_ns(), leader_.clients.leases.count());
     const bool is_urgent = losses != scanned_losses_;
     if (!is_urgent && (pass_ == Pass::slow || activity == scanned_activity_)) return;
     scanned_losses_ = losses;
@@ -95,14 +95,15 @@ void IncompleteFiles::read_reports() {
     reported_.clear();
     has_all_reports_ = true;
     size_t checked = 0;
-    for (const auto& [id, session] : leader_.sessions) {
+    for (const auto& [id, session] : leader_.clients.sessions) {
         const std::vector<uint64_t>& marked = session.traffic.marked;
         checked += marked.size();
         const bool is_skipped = checked > kIncompleteCheckedPerBeat;
         if (is_skipped || marked.size() == ClientTraffic::kInodesMax) has_all_reports_ = false;
         if (is_skipped) break;
         for (const uint64_t ino : marked) {
-            if (!session.ending && ExportGuard(leader_, id).check_data(InodeId{ino}, true).is_ok())
+            if (!session.ending &&
+                ExportGuard(leader_.clients, id).check_data(InodeId{ino}, true).is_ok())
                 reported_.emplace(ino);
         }
     }
@@ -119,9 +120,11 @@ void IncompleteFiles::drop_resolved() {
 }
 
 bool IncompleteFiles::has_writer(InodeId ino) const {
-    if (leader_.leases.written(ino).empty()) return leader_.leases.stranger_may_hold(ino);
-    return std::ranges::none_of(
-        fenced_, [&](SessionId id) { return leader_.leases.held(id, ino) == Lease::write; });
+    if (leader_.clients.leases.written(ino).empty())
+        return leader_.clients.leases.stranger_may_hold(ino);
+    return std::ranges::none_of(fenced_, [&](SessionId id) {
+        return leader_.clients.leases.held(id, ino) == Lease::write;
+    });
 }
 
 bool IncompleteFiles::is_incomplete(InodeId ino) const {

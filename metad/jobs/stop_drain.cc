@@ -2,7 +2,7 @@
 #include "metad/jobs/stop_drain.h"
 
 #include "metad/namespace/records/write_fence.h"
-#include "metad/service/sessions/stop_confirmations.h"
+#include "metad/sessions/stop_confirmations.h"
 
 namespace lumeofs::metad {
 
@@ -10,12 +10,12 @@ void StopDrain::tick() {
     constexpr size_t kRecallsPerTick = 4'000;
     forget_ended_sessions();
     if (!leader_.is_stopped()) return;
-    accept_stop_confirmations(leader_);
+    accept_stop_confirmations(leader_.clients);
     size_t begun = 0;
-    for (const InodeId ino : leader_.leases.written()) {
+    for (const InodeId ino : leader_.clients.leases.written()) {
         if (!recalled_.insert(ino).second) continue;
         const Task returned = leader_.guarded([this, ino] { recalled_.erase(ino); });
-        leader_.leases.claim({}, ino, Claim::data, leader_.loop.now(), returned);
+        leader_.clients.leases.claim({}, ino, Claim::data, leader_.loop.now(), returned);
         if (++begun == kRecallsPerTick) break;
     }
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // StopDrain: revokes all write leases while the cluster is stopped (record::ClusterStop), and
-// collects the clients' confirmations (metad/service/sessions/stop_confirmations.h).
+// collects the clients' confirmations (metad/sessions/stop_confirmations.h).
 //
 // No leader grants a write lease while the record exists, across elections and restarts.
 // single-thread: the metad loop.

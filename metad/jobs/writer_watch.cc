@@ -6,7 +6,7 @@
 #include "common/base/text.h"
 #include "metad/jobs/base/paths.h"
 #include "metad/namespace/records/write_fence.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -31,7 +31,7 @@ void WriterWatch::tick() {
 const LiveSession* WriterWatch::find(SessionId id) const {
     const auto parked = sessions_.dormant().parked().find(id);
     return parked != sessions_.dormant().parked().end() ? &parked->second
-                                                        : leader_.sessions.active(id);
+                                                        : leader_.clients.sessions.active(id);
 }
 
 void WriterWatch::follow_sessions() {
@@ -55,7 +55,7 @@ void WriterWatch::follow_sessions() {
         newest->second = std::max(newest->second, id);
     };
     for (const auto& [id, session] : sessions_.dormant().parked()) watch(id);
-    for (const auto& [id, session] : leader_.sessions) watch(id);
+    for (const auto& [id, session] : leader_.clients.sessions) watch(id);
 }
 
 // Outage::was_writing covers only open files. This also sees directories, and runs before other
@@ -63,15 +63,16 @@ void WriterWatch::follow_sessions() {
 void WriterWatch::inspect_leases() {
     size_t inspected = 0;
     for (auto& [id, watched] : watched_) {
-        const LiveSession* session = leader_.sessions.active(id);
+        const LiveSession* session = leader_.clients.sessions.active(id);
         if (!session || !session->known) continue;
         if (leader_.loop.now() - session->last_renewed < 2 * kBeat) {
             if (session->attached) watched.held_write_lease.reset();
         } else if (!watched.held_write_lease && !session->outage.locks_unknown &&
                    ++inspected <= kInspectionsPerBeat) {
-            watched.held_write_lease = std::ranges::any_of(
-                leader_.leases.written(),
-                [&](InodeId ino) { return leader_.leases.held(session->id, ino) == Lease::write; });
+            watched.held_write_lease =
+                std::ranges::any_of(leader_.clients.leases.written(), [&](InodeId ino) {
+                    return leader_.clients.leases.held(session->id, ino) == Lease::write;
+                });
         }
     }
 }

@@ -3,7 +3,7 @@
 //
 //   I35  The command that makes an orphan records the sessions that have it open. A leader ends
 //        such a hold only if it knows the session's open files, or the session has ended or
-//        forfeited it (metad/service/sessions/orphan_keeper.h). It frees no orphan that is held.
+//        forfeited it (metad/sessions/orphan_keeper.h). It frees no orphan that is held.
 //
 // An orphan with an *active* holder has InodeFlags::kHeld; its bytes count towards quotas (I22).
 // From Feature::dormant_holders on, a dormant session is not active: it keeps the data, but blocks

@@ -29,7 +29,7 @@ void BootReports::hear(NodeId node, const std::string& boot_id) {
 
 void BootReports::commit(NodeId node, const std::string& boot_id) {
     // A late heartbeat must not be applied after the registration of the next start.
-    const LiveNode* live = leader_.nodes.find(node);
+    const LiveNode* live = leader_.chunkds.nodes.find(node);
     if (live == nullptr || live->registering || !committing_.insert(node).second) return;
     wire::ApplyNodeT command;
     command.node = node.value;

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "metad/placement/host_identity.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 
 namespace lumeofs::metad {
 

@@ -54,7 +54,9 @@ void ClusterFollower::hand_over_if_detached() {
 std::optional<record::FollowStep> ClusterFollower::find_difference() {
     const std::pair now(leader_.cluster->standing(), leader_.state.nodes_version());
     if (now == alike_at_) return std::nullopt;
-    const auto is_known = [this](NodeId chunkd) { return leader_.nodes.find(chunkd) != nullptr; };
+    const auto is_known = [this](NodeId chunkd) {
+        return leader_.chunkds.nodes.find(chunkd) != nullptr;
+    };
     auto step = record::next_follow_step(leader_.cluster->records(), leader_.records(), is_known);
     if (!step) alike_at_ = now;
     return step;
@@ -76,7 +78,7 @@ std::vector<SeatStep> ClusterFollower::find_steps() {
 }
 
 void ClusterFollower::propose(const record::FollowStep& step) {
-    if (step.removed_chunkd) leader_.nodes.find(step.removed_chunkd)->taken_out = false;
+    if (step.removed_chunkd) leader_.chunkds.nodes.find(step.removed_chunkd)->taken_out = false;
     is_proposing_ = true;
     leader_.propose(step.change, [this](const Status&) { is_proposing_ = false; });
 }

@@ -11,7 +11,7 @@
 
 #include "metad/namespace/records/volumes.h"
 #include "metad/placement/hosts.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 
 namespace lumeofs::metad {
 

@@ -5,20 +5,20 @@
 #include "common/base/release.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
+#include "metad/chunks/configs/config_service.h"
+#include "metad/chunks/configs/copy_checks.h"
+#include "metad/chunks/configs/mark_trimmer.h"
+#include "metad/chunks/repair/housekeeper.h"
+#include "metad/chunks/repair/planner.h"
+#include "metad/chunks/repair/stray_copies.h"
+#include "metad/leader/cluster_settings.h"
+#include "metad/leader/export_rules.h"
 #include "metad/namespace/records/cluster.h"
-#include "metad/service/chunks/config_service.h"
-#include "metad/service/chunks/copy_checks.h"
-#include "metad/service/chunks/mark_trimmer.h"
 #include "metad/service/cluster_follower.h"
-#include "metad/service/leader/cluster_settings.h"
-#include "metad/service/leader/export_rules.h"
 #include "metad/service/mirror_service.h"
 #include "metad/service/node_service.h"
 #include "metad/service/query_service.h"
-#include "metad/service/repair/housekeeper.h"
-#include "metad/service/repair/planner.h"
-#include "metad/service/repair/stray_copies.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -36,12 +36,12 @@ struct MetadService::Leadership {
                Prng prng)
         : leader(std::make_shared<Leader>(loop, consensus, state, settings, prng)),
           configs(
-              *leader,
+              leader->chunkds,
               [this](const ChunkRow& row) { return copies.awaits_check(row); },
               [this](ChunkId chunk, NodeId primary) { copies.doubt(chunk, primary); }),
-          sessions(*leader, configs),
-          copies(*leader, configs),
-          marks(*leader, configs, copies),
+          sessions(leader->clients, std::bind_front(&ConfigService::client_report, &configs)),
+          copies(leader->chunkds, configs),
+          marks(leader->chunkds, configs, copies),
           names(*leader, sessions, mirror, [this] { marks.tick_soon(); }),
           mirror(*leader, sessions, names, housekeeper),
           queries(*leader, sessions, mirror),
@@ -74,9 +74,10 @@ struct MetadService::Leadership {
                      planner.ended(stripe, order.number, blocks);
                      housekeeper.shards().ended(stripe, order.number, blocks);
                  }}),
-          housekeeper(*leader, configs, sessions.recovery()),
-          planner(*leader, configs, housekeeper.classes()),
-          strays(*leader, configs, housekeeper.shards()),
+          housekeeper(
+              leader->chunkds, configs, [this] { return sessions.recovery().is_running(); }),
+          planner(leader->chunkds, configs, housekeeper.classes()),
+          strays(leader->chunkds, configs, housekeeper.shards()),
           follower(*leader),
           quick(loop),
           slow(loop) {
@@ -85,7 +86,7 @@ struct MetadService::Leadership {
     }
 
     void quick_tick(const ServiceSettings& settings) {
-        apply_settings(*leader, settings);
+        leader->update_settings(settings);
         configs.tick();
         sessions.tick();
         old.tick();
@@ -175,7 +176,7 @@ const ExportRules& MetadService::update_exports() {
         std::exchange(rules, rules_in_force(table, settings_.self, file_exports_));
     if (settings_.cluster) follow_volumes(rules, settings_.cluster->map());
     if (leadership_ && before != rules) {
-        for (auto& [id, session] : leadership_->leader->sessions) session.attached = false;
+        for (auto& [id, session] : leadership_->leader->clients.sessions) session.attached = false;
     }
     return rules;
 }

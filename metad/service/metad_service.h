@@ -10,7 +10,7 @@
 
 #include "common/base/lifetime.h"
 #include "common/rpc/server.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 #include "metad/service/volume_directions.h"
 
 namespace lumeofs::metad {

@@ -4,15 +4,15 @@
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
+#include "metad/chunks/repair/housekeeper.h"
+#include "metad/chunks/state/cluster_space.h"
 #include "metad/namespace/records/write_fence.h"
-#include "metad/service/leader/cluster_space.h"
-#include "metad/service/repair/housekeeper.h"
 
 namespace lumeofs::metad {
 
 // It sees and may replace everything, past all rights of users.
 Status MirrorService::check_right(SessionId asker) {
-    const LiveSession* session = leader_.sessions.active(asker);
+    const LiveSession* session = leader_.clients.sessions.active(asker);
     if (!session) return Status(Errc::no_session, "the session was ended");
     const wire::CredentialT* key = leader_.cluster->state.credential(session->credential);
     if (session->credential != 0 && !(key && (key->mirror || Role{key->role} == Role::admin)))
@@ -72,14 +72,14 @@ Status MirrorService::prepare(SessionId asker, wire::MirrorStepT* step) {
 MirrorService::Losses MirrorService::losses() const {
     const LostPage page = lost_page({});
     if (!page.pieces.empty()) return Losses::in_files;
-    for (const auto& [id, node] : leader_.nodes) {
-        if (leader_.nodes.usable(id) && !node.names_all_lost) return Losses::too_many;
+    for (const auto& [id, node] : leader_.chunkds.nodes) {
+        if (leader_.chunkds.nodes.usable(id) && !node.names_all_lost) return Losses::too_many;
     }
     return page.last ? Losses::too_many : Losses::none;
 }
 
 MirrorService::LostPage MirrorService::lost_page(ChunkId after) const {
-    std::set<ChunkId> lost = leader_.nodes.lost_chunks(after, kLooksMax + 1);
+    std::set<ChunkId> lost = leader_.chunkds.nodes.lost_chunks(after, kLooksMax + 1);
     const std::set<ChunkId>& stripes = housekeeper_.shards().lost();
     const auto first = stripes.upper_bound(after);
     lost.insert(first, std::ranges::next(first, kLooksMax + 1, stripes.end()));
@@ -152,7 +152,7 @@ Result<Bytes> MirrorService::answer(SessionId asker, const wire::AskMirrorT& ask
 void MirrorService::evict_dead_daemons() {
     if (std::exchange(has_evicted_, true) || planted_bug("mirror.awaits_dead_daemon")) return;
     for (const SessionRow& row : leader_.state.sessions()) {
-        const LiveSession* session = leader_.sessions.active(row.id);
+        const LiveSession* session = leader_.clients.sessions.active(row.id);
         if (session && !session->known && row.mount == wire::kMirrorSessionName)
             sessions_.evict(row.id, [] {});
     }
@@ -170,7 +170,8 @@ void MirrorService::release_if_full() {
     if (space_checked_at_ - worked_at_ < kStalledAfter ||
         record::WriteFence::exists(leader_.records()))
         return;
-    const ClusterSpace space = cluster_space(leader_, leader_.state.policy_of(kRootInode), true);
+    const ClusterSpace space =
+        cluster_space(leader_.chunkds, leader_.state.policy_of(kRootInode), true);
     if (space.free >= (space.used + space.free) / kFullShare) return;
     const wire::MirrorStateT mirror = leader_.state.mirror();
     if (mirror.role != wire::MirrorRole::serving || report_.is_split) return;

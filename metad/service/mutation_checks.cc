@@ -5,22 +5,22 @@
 #include <utility>
 
 #include "common/wire/footprint.h"
-#include "metad/service/sessions/export_guard.h"
+#include "metad/sessions/export_guard.h"
 
 namespace lumeofs::metad {
 
 Status check_asker(Leader& leader, SessionId id, const wire::MutationOpUnion& op) {
-    const LiveSession* session = leader.sessions.active(id);
+    const LiveSession* session = leader.clients.sessions.active(id);
     if (!session) return Status(Errc::no_session, "the session was ended");
     if (session->lapse == Lapse::committed) return Status(Errc::unavailable, "attach first");
     if (leader.passes.has_ended(session->credential)) return Status(Errc::acces);
     // A file must not be emptied for a rewrite that cannot follow.
     if (op.AsSetAttr() && wire::footprint_of(op).may_cut)
-        LFS_TRY(leader.check_not_stopped(id, InodeId{op.AsSetAttr()->ino}));
+        LFS_TRY(leader.clients.check_not_stopped(id, InodeId{op.AsSetAttr()->ino}));
     if (const auto* job = op.AsStartTreeJob();
         job && job->bypasses_trash && !leader.format().has(Feature::trash_bypass))
         return Status(Errc::nosys, "skipping the trash needs cluster format 4");
-    return ExportGuard(leader, id).check(op);
+    return ExportGuard(leader.clients, id).check(op);
 }
 
 std::optional<MutationReply> answer_early_mark(Leader& leader, const wire::MutationT& mutation) {

@@ -5,7 +5,7 @@
 
 #include <optional>
 
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 #include "metad/service/namespace_mutation.h"
 
 namespace lumeofs::metad {

@@ -7,8 +7,8 @@
 #include <map>
 
 #include "common/wire/footprint.h"
-#include "metad/service/chunks/new_chunks.h"
-#include "metad/service/sessions/export_guard.h"
+#include "metad/chunks/configs/new_chunks.h"
+#include "metad/sessions/export_guard.h"
 
 namespace lumeofs::metad {
 
@@ -21,12 +21,12 @@ Result<wire::ApplyMutationT> single_command(Leader& leader,
     if (auto* op = run.mutation.op.AsAllocate()) {
         const InodeId ino{op->ino};
         const auto missing = leader.state.missing_chunks(ino, op->first, op->count, run.session);
-        if (Status placed = place_chunks(leader, ino, missing, &command.placements);
+        if (Status placed = place_chunks(leader.chunkds, ino, missing, &command.placements);
             !placed.is_ok()) {
             return placed;
         }
-        place_copies(leader, ino, &command.placements);
-        prepare_spares(leader, ino, op, &command.placements);
+        place_copies(leader.chunkds, ino, &command.placements);
+        prepare_spares(leader.chunkds, ino, op, &command.placements);
     }
     for (InodeId ino : run.targets) command.recalled.push_back(ino.value);
     for (InodeId victim : leader.state.victims(run.mutation)) {
@@ -37,7 +37,8 @@ Result<wire::ApplyMutationT> single_command(Leader& leader,
         const auto attr = leader.state.inode(victim);
         const bool file = attr && (S_ISREG(attr->mode) || S_ISLNK(attr->mode));
         const bool wanted = file && (wire::may_replace(run.mutation.op) || is_opening);
-        if (wanted || leader.leases.is_open(victim)) command.openers.push_back(victim.value);
+        if (wanted || leader.clients.leases.is_open(victim))
+            command.openers.push_back(victim.value);
         sessions.orphans().add_holds(victim, &command.holds);
     }
     command.mutation = std::make_unique<wire::MutationT>(run.mutation);
@@ -55,7 +56,7 @@ wire::ApplyMutationT batch_command(Leader& leader,
     command.mutation->op.Reset();
     command.mutation->batch->seen.clear();
     if (run.replays) command.mutation->batch->ops.front()->refused = 0;
-    ExportGuard(leader, run.session).check(command.mutation->batch.get());
+    ExportGuard(leader.clients, run.session).check(command.mutation->batch.get());
     std::map<uint64_t, InodeId> heirs;  // inodes of this batch, and whose policy they get
     const auto like = [&heirs](uint64_t ino) {
         return heirs.contains(ino) ? heirs[ino] : InodeId{ino};
@@ -72,8 +73,8 @@ wire::ApplyMutationT batch_command(Leader& leader,
         std::vector<uint32_t> indices;
         for (uint32_t i = 0; i < allocate->count; ++i) indices.push_back(allocate->first + i);
         logged->refused = static_cast<uint16_t>(
-            place_chunks(leader, like(allocate->ino), indices, &logged->placements).code());
-        prepare_spares(leader, like(allocate->ino), allocate, &logged->placements);
+            place_chunks(leader.chunkds, like(allocate->ino), indices, &logged->placements).code());
+        prepare_spares(leader.chunkds, like(allocate->ino), allocate, &logged->placements);
     }
     return command;
 }

@@ -4,9 +4,9 @@
 // single-thread: the metad loop.
 #pragma once
 
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 #include "metad/service/namespace_mutation.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/sessions/session_service.h"
 
 namespace lumeofs::metad {
 

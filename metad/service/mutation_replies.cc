@@ -2,14 +2,14 @@
 #include "metad/service/mutation_replies.h"
 
 #include "common/wire/footprint.h"
-#include "metad/service/sessions/export_guard.h"
+#include "metad/sessions/export_guard.h"
 
 namespace lumeofs::metad {
 
 void add_volatile_parts(Leader& leader, SessionService& sessions, RunningMutation& run) {
     const auto* make = run.mutation.op.AsMake();
     if (!make || make->open_flags == 0 || run.reply.code() != Errc::ok) return;
-    LiveSession* session = leader.sessions.active(run.session);
+    LiveSession* session = leader.clients.sessions.active(run.session);
     wire::MetaReplyT* message = run.reply.edit();
     if (!session || !message || !message->attr) return;
     const InodeId ino{message->attr->ino};
@@ -19,7 +19,8 @@ void add_volatile_parts(Leader& leader, SessionService& sessions, RunningMutatio
     if (!now) return;
     message->attr = std::make_unique<wire::AttrT>(std::move(*now));
     const bool writer = (make->open_flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
-    if (const Status no = ExportGuard(leader, run.session).check_data(ino, writer); !no.is_ok()) {
+    if (const Status no = ExportGuard(leader.clients, run.session).check_data(ino, writer);
+        !no.is_ok()) {
         run.reply = MutationReply(no);
         return;
     }
@@ -30,7 +31,7 @@ void add_volatile_parts(Leader& leader, SessionService& sessions, RunningMutatio
 }
 
 void add_changes(Leader& leader, SessionService& sessions, RunningMutation& run, bool read_leases) {
-    LiveSession* session = leader.sessions.active(run.session);
+    LiveSession* session = leader.clients.sessions.active(run.session);
     if (!session || run.reply.code() != Errc::ok) return;
     wire::MetaReplyT* message = run.reply.edit();
     if (!message) return;
@@ -51,7 +52,7 @@ void add_changes(Leader& leader, SessionService& sessions, RunningMutation& run,
         }
         message->changed.push_back(std::make_unique<wire::AttrT>(*now));
     }
-    ExportGuard guard(leader, run.session);
+    ExportGuard guard(leader.clients, run.session);
     guard.add_xattrs(message);
     if (const InodeId ino = wire::attributes_changed_by(run.mutation.op)) {
         const InodeId directory = leader.state.directory_of(ino);
@@ -61,7 +62,7 @@ void add_changes(Leader& leader, SessionService& sessions, RunningMutation& run,
     if (message->grant_number == 0) message->grant_number = ++session->grants;
     // This may answer other requests, which must get later numbers (N15).
     for (const auto& attr : message->changed) {
-        if (attr->mode == 0) leader.readers.give_back(run.session, InodeId{attr->ino});
+        if (attr->mode == 0) leader.clients.readers.give_back(run.session, InodeId{attr->ino});
     }
 }
 

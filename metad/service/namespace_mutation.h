@@ -17,7 +17,7 @@
 
 #include "common/wire/codec.h"
 #include "common/wire/permission_lease.h"
-#include "metad/service/sessions/gates.h"
+#include "metad/sessions/gates.h"
 
 namespace lumeofs::metad {
 

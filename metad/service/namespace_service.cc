@@ -8,17 +8,17 @@
 
 #include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
+#include "metad/chunks/configs/new_chunks.h"
+#include "metad/chunks/configs/policy_check.h"
 #include "metad/namespace/records/write_fence.h"
-#include "metad/service/chunks/new_chunks.h"
-#include "metad/service/leader/policy_check.h"
-#include "metad/service/leader/preload.h"
 #include "metad/service/mirror_service.h"
 #include "metad/service/mutation_checks.h"
 #include "metad/service/mutation_commands.h"
 #include "metad/service/mutation_replies.h"
-#include "metad/service/sessions/conflicts.h"
-#include "metad/service/sessions/export_guard.h"
-#include "metad/service/sessions/recovery_directories.h"
+#include "metad/sessions/conflicts.h"
+#include "metad/sessions/export_guard.h"
+#include "metad/sessions/preload.h"
+#include "metad/sessions/recovery_directories.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -68,7 +68,7 @@ void NamespaceService::handle_mutation(const RpcPeer& peer, const RpcRequest& re
     if (!leader_.passes.may_work(session->credential, count) &&
         !wire::is_write_back(run->mutation.op))
         return request.responder.reply_ok(error_reply(Errc::busy, Passes::kOverLimit));
-    ExportGuard(leader_, run->session).take_in(&run->mutation);
+    ExportGuard(leader_.clients, run->session).take_in(&run->mutation);
     if (const auto& batch = run->mutation.batch; batch && batch->replay && !batch->ops.empty()) {
         run->replays = wire::fits_batch(batch->ops.front()->op);
         run->mutation.op = batch->ops.front()->op;
@@ -77,7 +77,7 @@ void NamespaceService::handle_mutation(const RpcPeer& peer, const RpcRequest& re
             make->open_flags |= static_cast<uint32_t>(wire::OpenFlags::write);
     }
     strip_for_format(leader_.format(), &run->mutation);
-    confine_quota_exemption(leader_, &run->mutation);
+    confine_quota_exemption(leader_.clients, &run->mutation);
     const char* name =
         run->mutation.batch ? "Batch" : wire::EnumNameMutationOp(run->mutation.op.type);
     run->trace = leader_.requests->begin(name, run->session);
@@ -143,7 +143,7 @@ void NamespaceService::restart(const RunningPtr& run) {
 
 // Nothing if it is to be carried out. Otherwise its session has ended, or its slot has the answer.
 std::optional<MutationPhase> NamespaceService::check_slot(const RunningPtr& run) {
-    LiveSession* session = leader_.sessions.active(run->session);
+    LiveSession* session = leader_.clients.sessions.active(run->session);
     if (!session) return run->refuse(Status(Errc::no_session, "the session was ended"));
     wire::MetaReplyT stored;
     const wire::MutationT& mutation = run->mutation;
@@ -168,7 +168,7 @@ std::optional<MutationPhase> NamespaceService::check_slot(const RunningPtr& run)
 MutationPhase NamespaceService::admit(const RunningPtr& run) {
     const std::shared_ptr<const wire::MutationT> request(run, &run->mutation);
     if (!std::exchange(run->is_preloaded, true) &&
-        !preload(leader_, request, resume_at(run, Phase::admit)))
+        !preload(leader_.clients, request, resume_at(run, Phase::admit)))
         return Phase::suspended;
     if (const auto next = run->own ? std::nullopt : check_slot(run)) return *next;
     const wire::MutationT& mutation = run->mutation;
@@ -177,21 +177,25 @@ MutationPhase NamespaceService::admit(const RunningPtr& run) {
         if (const Status no = mirror_.prepare(run->session, step); !no.is_ok())
             return run->refuse(no);
     }
-    if (const Status no = ExportGuard(leader_, run->session).check(mutation.op); !no.is_ok())
+    if (const Status no = ExportGuard(leader_.clients, run->session).check(mutation.op);
+        !no.is_ok())
         return run->refuse(no);
-    if (Status no = check_policy_classes(leader_, mutation); !no.is_ok()) return run->refuse(no);
+    if (Status no = check_policy_classes(leader_.chunkds, mutation); !no.is_ok())
+        return run->refuse(no);
     if (!leader_.consensus.has_room() && leader_.state.needs_room(mutation))
         return run->refuse(Status(Errc::nospc, "the metadata disks are full"));
     if (const auto* make = mutation.op.AsMake(); make && make->recovery) {
-        register_recovery_directory(leader_, &run->mutation, [this, run](const Status& status) {
-            advance(run, status.is_ok() ? Phase::restart : run->refuse(status));
-        });
+        register_recovery_directory(
+            leader_.clients, &run->mutation, [this, run](const Status& status) {
+                advance(run, status.is_ok() ? Phase::restart : run->refuse(status));
+            });
         return Phase::suspended;
     }
     const wire::Footprint print = wire::footprint_of(mutation.op);
     run->takes_all_leases = print.takes_all_leases && !planted_bug("metad.clone_leaves_lease");
     const InodeId leased = print.write_lease;
-    if (leased && !run->replays && !leader_.leases.permits(run->session, leased, mutation.op)) {
+    if (leased && !run->replays &&
+        !leader_.clients.leases.permits(run->session, leased, mutation.op)) {
         return run->refuse(Status(Errc::recall, "take the write lease first"));
     }
     if (++run->attempts > 100)
@@ -236,39 +240,40 @@ void NamespaceService::claim_next(const RunningPtr& run) {
     if (run->claimed == run->targets.size()) return advance(run, Phase::recall);
     const InodeId ino = run->targets[run->claimed];
     const auto claimed = [this, run, ino] {
-        leader_.leases.block(ino);
+        leader_.clients.leases.block(ino);
         ++run->claimed;
         claim_next(run);
     };
     const Nanos now = leader_.loop.now();
     // A clone takes even the asker's own [85 a right outlives the clone].
-    const Lease own = leader_.leases.held(run->session, ino);
+    const Lease own = leader_.clients.leases.held(run->session, ino);
     if (ino == run->source && own == Lease::read) return claimed();
     if (run->takes_all_leases)
-        return leader_.leases.claim({}, ino, Claim::data, now, leader_.guarded(claimed));
-    if (leader_.leases.may_skip_claim(run->session, ino, run->mutation.op)) return claimed();
-    leader_.leases.claim(run->session, ino, Claim::change, now, leader_.guarded(claimed));
+        return leader_.clients.leases.claim({}, ino, Claim::data, now, leader_.guarded(claimed));
+    if (leader_.clients.leases.may_skip_claim(run->session, ino, run->mutation.op))
+        return claimed();
+    leader_.clients.leases.claim(run->session, ino, Claim::change, now, leader_.guarded(claimed));
 }
 
 // The read leases of all others on what it changes, all at once: nobody who is recalled waits for
 // anything but time.
 void NamespaceService::recall_readers(const RunningPtr& run) {
     run->readers_blocked = true;
-    for (InodeId ino : run->touched) leader_.readers.block(ino);
-    for (InodeId ino : run->targets) leader_.readers.block(wire::permission_lease_of(ino));
+    for (InodeId ino : run->touched) leader_.clients.readers.block(ino);
+    for (InodeId ino : run->targets) leader_.clients.readers.block(wire::permission_lease_of(ino));
     run->recalling = 1;  // this very function
     const std::function<void()> recalled = leader_.guarded([this, run] {
         if (--run->recalling == 0) advance(run, Phase::validate);
     });
     for (InodeId ino : run->touched) {
         ++run->recalling;
-        leader_.readers.recall_others(run->session, ino, leader_.loop.now(), recalled);
+        leader_.clients.readers.recall_others(run->session, ino, leader_.loop.now(), recalled);
     }
     for (InodeId ino : run->targets) {  // permission leases, including the author's
         if (planted_bug("metad.permissions_not_recalled")) break;
         ++run->recalling;
         const InodeId lease = wire::permission_lease_of(ino);
-        leader_.readers.recall_others({}, lease, leader_.loop.now(), recalled);
+        leader_.clients.readers.recall_others({}, lease, leader_.loop.now(), recalled);
     }
     recalled();
 }
@@ -284,7 +289,7 @@ MutationPhase NamespaceService::validate(const RunningPtr& run) {
     const auto is_new = [&](InodeId ino) { return !std::ranges::binary_search(run->targets, ino); };
     const auto is_leased = [&](InodeId ino) {
         return sessions_.directories().is_covered(run->session, ino) ||
-               (leader_.readers.others_have(run->session, ino) &&
+               (leader_.clients.readers.others_have(run->session, ino) &&
                 !planted_bug("ns.no_read_recall"));
     };
     if (std::ranges::any_of(leader_.state.lease_targets(run->mutation.op), is_new) ||
@@ -302,10 +307,11 @@ MutationPhase NamespaceService::validate(const RunningPtr& run) {
         return Phase::answer;
     }
     if (sessions_.gates().stops(run->mutation, run->gate)) return run->restart(RestartAfter::gate);
-    const Status safe = run->replays ? check_replay(leader_, run->session, *run->mutation.batch)
-                                     : check_replacement(leader_, run->session, run->mutation.op);
+    const Status safe = run->replays
+                            ? check_replay(leader_.clients, run->session, *run->mutation.batch)
+                            : check_replacement(leader_.clients, run->session, run->mutation.op);
     if (!safe.is_ok()) return run->refuse(safe);
-    if (!run->replays) keep_suspicion(leader_, run->targets);
+    if (!run->replays) keep_suspicion(leader_.clients, run->targets);
     return Phase::propose;
 }
 
@@ -354,10 +360,10 @@ MutationPhase NamespaceService::complete_single(const RunningPtr& run) {
     }
     const wire::Footprint print = wire::footprint_of(run->mutation.op);
     if (code == Errc::ok && print.gives_lease_back) {
-        leader_.leases.give_back(run->session, print.write_lease, leader_.loop.now());
+        leader_.clients.leases.give_back(run->session, print.write_lease, leader_.loop.now());
     }
     if (run->mutation.op.AsAllocate() && code == Errc::ok) {
-        if (const auto* made = run->reply.read()) announce_chunks(leader_, *made);
+        if (const auto* made = run->reply.read()) announce_chunks(leader_.chunkds, *made);
     }
     if (const auto* make = run->mutation.op.AsMake(); make && S_ISDIR(make->mode)) {
         if (const auto* made = run->reply.read())
@@ -407,10 +413,10 @@ MutationPhase NamespaceService::propose_batch(const RunningPtr& run) {
 
 MutationPhase NamespaceService::complete_batch(const RunningPtr& run) {
     const wire::MetaReplyT* reply = run->reply.read();
-    if (LiveSession* session = leader_.sessions.active(run->session); session && reply) {
+    if (LiveSession* session = leader_.clients.sessions.active(run->session); session && reply) {
         sessions_.directories().applied(*session, *run->mutation.batch, *reply);
         sessions_.orphans().check_removed(run->session, *run->mutation.batch);
-        announce_chunks(leader_, *reply);
+        announce_chunks(leader_.chunkds, *reply);
     }
     return Phase::notify;
 }
@@ -433,8 +439,9 @@ void NamespaceService::answer(const RunningPtr& run) {
         LFS_ASSERT(message != nullptr);
         return run->own(*message);
     }
-    if (!run->mutation.op.AsTouch()) ExportGuard(leader_, run->session).count(run->reply.code());
-    LiveSession* session = leader_.sessions.find(run->session);
+    if (!run->mutation.op.AsTouch())
+        ExportGuard(leader_.clients, run->session).count(run->reply.code());
+    LiveSession* session = leader_.clients.sessions.find(run->session);
     if (!session) return;
     auto flight = session->in_flight.find(run->mutation.slot);
     if (flight == session->in_flight.end() || flight->second.sequence != run->mutation.sequence)
@@ -443,10 +450,10 @@ void NamespaceService::answer(const RunningPtr& run) {
     session->in_flight.erase(flight);
     // The grants of a repeat may be old, and get no capabilities [97 a repeat for ever].
     const bool seals = leader_.settings.keys && !run->is_repeat && has_grants(run->reply.read());
-    if (const ExportGuard guard(leader_, run->session); seals || guard.hides_ids()) {
+    if (const ExportGuard guard(leader_.clients, run->session); seals || guard.hides_ids()) {
         wire::MetaReplyT* message = run->reply.edit();
         LFS_ASSERT(message != nullptr);
-        seals ? dress(leader_, run->session, message) : guard.give_out(message);
+        seals ? dress(leader_.clients, run->session, message) : guard.give_out(message);
     }
     for (const Responder& responder : waiting) responder.reply_ok(run->reply.bytes());
 }
@@ -455,11 +462,12 @@ void NamespaceService::unblock(const RunningPtr& run) {
     const size_t claimed = run->claimed;
     run->claimed = 0;
     if (std::exchange(run->readers_blocked, false)) {
-        for (InodeId ino : run->touched) leader_.readers.unblock(ino);
-        for (InodeId ino : run->targets) leader_.readers.unblock(wire::permission_lease_of(ino));
+        for (InodeId ino : run->touched) leader_.clients.readers.unblock(ino);
+        for (InodeId ino : run->targets)
+            leader_.clients.readers.unblock(wire::permission_lease_of(ino));
     }
     for (size_t i = 0; i < claimed; ++i) {
-        leader_.leases.unblock(run->targets[i], leader_.loop.now());
+        leader_.clients.leases.unblock(run->targets[i], leader_.loop.now());
     }
 }
 

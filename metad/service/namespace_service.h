@@ -16,8 +16,8 @@
 #include <string>
 #include <vector>
 
-#include "metad/service/leader/leader.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/service/leader.h"
+#include "metad/sessions/session_service.h"
 
 namespace lumeofs::metad {
 

@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "common/wire/lost_pages.h"
-#include "metad/service/chunks/class_placement.h"
+#include "metad/chunks/configs/class_placement.h"
 
 namespace lumeofs::metad {
 

@@ -2,7 +2,7 @@
 // Takes a heartbeat's figures of space, disks and lost chunks into the leader's view of a chunkd.
 #pragma once
 
-#include "metad/service/leader/node_registry.h"
+#include "metad/chunks/state/node_registry.h"
 
 namespace lumeofs::metad {
 

@@ -10,13 +10,13 @@
 #include "common/base/planted_bug.h"
 #include "common/base/words.h"
 #include "common/wire/codec.h"
-#include "metad/service/chunks/copy_checks.h"
-#include "metad/service/leader/addresses.h"
-#include "metad/service/leader/cluster_settings.h"
-#include "metad/service/leader/preload.h"
+#include "metad/chunks/configs/copy_checks.h"
+#include "metad/chunks/repair/errands.h"
+#include "metad/leader/addresses.h"
+#include "metad/leader/cluster_settings.h"
+#include "metad/leader/preloading.h"
 #include "metad/service/node_figures.h"
 #include "metad/service/registration.h"
-#include "metad/service/repair/errands.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -147,7 +147,7 @@ void NodeService::dispatch(const std::shared_ptr<RpcPeer>& peer,
     } else if (const auto* report = request.op.AsChunkReport()) {
         answer(chunk_report(*report));
     } else if (const auto* digest = request.op.AsChunkDigest()) {
-        compare_holdings(leader_, *digest, answer);
+        compare_holdings(leader_.chunkds, *digest, answer);
     } else {
         responder.reply(
             Status(Errc::protocol, "a node request without an operation that is known"));
@@ -163,7 +163,8 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
     }
     wire::ApplyNodeT command = command_of(op, leader_.format().has(Feature::host_identity));
     const NodeId id{op.node};
-    DiskLogs logs = leader_.nodes.contains(id) ? leader_.nodes.at(id).disk_logs : DiskLogs();
+    LiveNode* live = leader_.chunkds.nodes.find(id);
+    DiskLogs logs = live ? live->disk_logs : DiskLogs();
     const auto older = std::make_shared<DiskInfos>(older_disks(logs, op.disks));
     learn_disk_logs(&logs, op.disks);
     command.disk_logs = format_disk_logs(logs);
@@ -176,7 +177,6 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
         reply.text = refusal(id, address, code, text);
         responder.reply_ok(wire::encode<wire::RegisterReply>(reply));
     };
-    LiveNode* live = leader_.nodes.find(id);
     const bool taken_out = live && live->taken_out && !planted_bug("metad.no_way_back");
     if (leader_.is_removed(id)) return refuse(Errc::perm, "");
     if (live && !taken_out && is_removed(id)) return refuse(Errc::busy, "");
@@ -187,11 +187,11 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
         return refuse(taken.code(), std::string(taken.text()));
     if (live) live->registering = true;
     leader_.propose(std::move(command_op), [=, this](Result<wire::MetaReplyT> applied) {
-        if (LiveNode* earlier = leader_.nodes.find(id)) earlier->registering = false;
+        if (LiveNode* earlier = leader_.chunkds.nodes.find(id)) earlier->registering = false;
         if (!applied) return refuse(applied.code(), std::string(applied.status().text()));
         if (applied->errc != 0) return refuse(static_cast<Errc>(applied->errc), applied->text);
         wire::RegisterReplyT reply;
-        LiveNode& node = leader_.nodes.enroll(id);
+        LiveNode& node = leader_.chunkds.nodes.enroll(id);
         node.refused.clear();
         node.taken_out = false;
         const Incarnation incarnation{applied->incarnation};
@@ -202,7 +202,7 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
             node.last_beat = 0;
             node.orders.clear();
             node.holdings_reported = false;
-            leader_.complaints.note_restart(id, leader_.loop.now());
+            leader_.chunkds.complaints.note_restart(id, leader_.loop.now());
         }
         node.peer = peer;
         // One that is new, or was stopped for long, must not look dead until its first heartbeat.
@@ -239,8 +239,9 @@ bool NodeService::group_0_agrees(const wire::RegisterT& op) {
     }
     const auto own = leader_.state.node(known->id);
     if (!own || has_its_disk(*own) || is_removed(own->id)) return true;
-    LiveNode& live = leader_.nodes.at(own->id);
-    if (leader_.nodes.may_serve(own->id) || std::exchange(live.registering, true)) return false;
+    LiveNode& live = leader_.chunkds.nodes.at(own->id);
+    if (leader_.chunkds.nodes.may_serve(own->id) || std::exchange(live.registering, true))
+        return false;
     wire::ApplyNodeT command;
     command.node = op.node;
     command.state = static_cast<uint8_t>(wire::NodeState::removed);
@@ -265,14 +266,14 @@ void NodeService::fill_cluster(wire::RegisterReplyT* reply) {
     reply->format = static_cast<uint32_t>(leader_.format().number);
     reply->last_chunk = leader_.state.last_chunk().value;
     reply->default_replicas = cluster.default_replicas;
-    reply->nodes = node_addresses(leader_, 0);
+    reply->nodes = node_addresses(leader_, leader_.chunkds, 0);
     reply->nodes_version = leader_.state.nodes_version();
 }
 
 void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
                             const wire::HeartbeatT& op,
                             const Responder& responder) {
-    LiveNode* node = leader_.nodes.find(NodeId{op.node});
+    LiveNode* node = leader_.chunkds.nodes.find(NodeId{op.node});
     // One that is being taken in again [node readmit] was only cut off: it registers as who comes
     // back.
     if (!node || node->incarnation.value != op.incarnation || is_removed(node->node)) {
@@ -293,9 +294,10 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     node->given_up = false;
     note_figures(op, node);
     boots_.hear(node->node, op.boot_id);
-    leader_.pace.note_disks(node->node, op.disk_p99_ns, now);
+    leader_.chunkds.pace.note_disks(node->node, op.disk_p99_ns, now);
     const auto own = std::ranges::count(op.copying_metads, leader_.settings.self.value);
-    leader_.pace.share_with(node->node, op.copying_metads.size() - static_cast<size_t>(own));
+    leader_.chunkds.pace.share_with(node->node,
+                                    op.copying_metads.size() - static_cast<size_t>(own));
     learn_disk_logs(&node->disk_logs, op.disks);
     if (!op.goodbye && now - node->disk_logs_saved >= kSaveDiskLogs)
         save_for_next_leader(*node, [](bool) {});
@@ -307,12 +309,12 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     reply.cluster_time_ns = leader_.cluster_time();
     reply.nodes_version = leader_.state.nodes_version();
     if (op.nodes_version != reply.nodes_version) {
-        reply.nodes = node_addresses(leader_, op.nodes_version);
+        reply.nodes = node_addresses(leader_, leader_.chunkds, op.nodes_version);
         reply.volumes = volume_list();
     }
     reply.keys = leader_.passes.give(peer->hello(), op.keys.get());
     reply.format = static_cast<uint32_t>(leader_.format().number);
-    reply.copies = leader_.pace.uses(node->node, now);
+    reply.copies = leader_.chunkds.pace.uses(node->node, now);
     if (leader_.settings.group == 0) reply.settings = chunkd_settings_text(leader_.records());
     reply.straight_clients = !leader_.settings.exports->empty();
     configs_.acknowledged(node->node, op.acked_removals);
@@ -334,7 +336,7 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
                                      : error_of<wire::HeartbeatReply>(Errc::busy, "", {}, ""));
     };
     queue_displaced(leader_, op.displaced, std::move(answer));
-    if (op.acked_fence >= next_fence && fence_in_force(leader_, next_fence))
+    if (op.acked_fence >= next_fence && leader_.chunkds.fence_in_force(next_fence))
         events_.fence_progress();
 }
 
@@ -364,7 +366,7 @@ void NodeService::save_for_next_leader(LiveNode& node, std::function<void(bool)>
                     [this, stopped = node.goodbye, done = std::move(done)](
                         const Result<wire::MetaReplyT>& reply) {
                         if (reply && stopped)
-                            leader_.call_all();  // so that no primary waits for it
+                            leader_.chunkds.call_all();  // so that no primary waits for it
                         done(reply.is_ok());
                     });
 }
@@ -390,7 +392,7 @@ std::string NodeService::refusal(NodeId id,
             chunkd_name(id));
     } else if (code == Errc::conflict) {
         const auto row = leader_.state.node(id);
-        if (row && leader_.nodes.usable(id) && row->address != address) {
+        if (row && leader_.chunkds.nodes.usable(id) && row->address != address) {
             text = fmt::format(
                 "node_id {} is in use by the chunkd at {}, which is online: a new "
                 "chunkd needs a node_id of its own",
@@ -408,7 +410,7 @@ std::string NodeService::refusal(NodeId id,
     } else if (code != Errc::exist) {
         return text;
     }
-    LiveNode* node = leader_.nodes.find(id);
+    LiveNode* node = leader_.chunkds.nodes.find(id);
     if (node && std::exchange(node->refused, text) != text) LFS_LOG(warn, "refused: {}", text);
     return text;
 }
@@ -493,7 +495,8 @@ void NodeService::order_removals(LiveNode& node) {
         auto grant = std::make_unique<wire::ChunkGrantT>();
         grant->chunk = chunk;
         grant->epoch = epoch;
-        const uint64_t order = leader_.order(node, wire::OrderKind::remove_chunk, std::move(grant));
+        const uint64_t order =
+            leader_.chunkds.order(node, wire::OrderKind::remove_chunk, std::move(grant));
         // Its successor may lack blocks that only this shard has.
         if (const auto stripe = leader_.state.stripe(ChunkId{chunk}))
             node.orders.at(order).stripe = to_wire_ptr(*stripe);
@@ -559,13 +562,13 @@ wire::ConfigReplyT NodeService::chunk_report(const wire::ChunkReportT& op) {
     }
     configs_.condemn_deleted(NodeId{op.node}, unknown);
     events_.reported(op);
-    if (LiveNode* node = leader_.nodes.find(NodeId{op.node}))
+    if (LiveNode* node = leader_.chunkds.nodes.find(NodeId{op.node}))
         node->holdings_reported |= op.end == UINT64_MAX;
     return reply;
 }
 
 void NodeService::peer_closed(const RpcPeer* peer) {
-    for (auto& [id, node] : leader_.nodes) {
+    for (auto& [id, node] : leader_.chunkds.nodes) {
         if (node.peer.get() != peer) continue;
         node.peer.reset();
         if (!node.goodbye) save_for_next_leader(node, [](bool) {});

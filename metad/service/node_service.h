@@ -8,10 +8,11 @@
 #include <memory>
 #include <string>
 
+#include "metad/chunks/configs/class_placement.h"
+#include "metad/chunks/configs/config_service.h"
+#include "metad/chunks/configs/join_commits.h"
 #include "metad/service/boot_reports.h"
-#include "metad/service/chunks/config_service.h"
-#include "metad/service/chunks/join_commits.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 #include "metad/service/old_metadata.h"
 
 namespace lumeofs::metad {
@@ -71,7 +72,7 @@ private:
     ConfigService& configs_;
     OldMetadata& old_;
     Events events_;
-    JoinCommits joins_{leader_, configs_};
+    JoinCommits joins_{leader_.chunkds, configs_};
     BootReports boots_{leader_};
 };
 

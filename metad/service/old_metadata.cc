@@ -4,9 +4,9 @@
 #include "common/base/log.h"
 #include "common/base/words.h"
 #include "common/wire/mirror.h"
+#include "metad/chunks/configs/config_service.h"
 #include "metad/namespace/records/restore.h"
 #include "metad/namespace/records/write_fence.h"
-#include "metad/service/chunks/config_service.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -25,18 +25,20 @@ bool OldMetadata::stops_service() const {
 bool OldMetadata::stops_clients() const { return stops_service() || is_locating(); }
 
 bool OldMetadata::has_chunkd() const {
-    return std::ranges::any_of(
-        leader_.nodes, [this](const auto& node) { return leader_.nodes.usable(node.first); });
+    return std::ranges::any_of(leader_.chunkds.nodes, [this](const auto& node) {
+        return leader_.chunkds.nodes.usable(node.first);
+    });
 }
 
 // Names are served while all chunkds are offline.
 bool OldMetadata::is_locating() const {
     return record::FirstSearch::exists(leader_.records()) &&
-           leader_.loop.now() - leader_.listens_since < (has_chunkd() ? kLocatingMax : kComeBack);
+           leader_.loop.now() - leader_.chunkds.listens_since <
+               (has_chunkd() ? kLocatingMax : kComeBack);
 }
 
 bool OldMetadata::awaits_witness() const {
-    return !has_witness_ && !leader_.nodes.empty() &&
+    return !has_witness_ && !leader_.chunkds.nodes.empty() &&
            leader_.loop.now() - leader_.since < kWitnessPatience;
 }
 
@@ -116,7 +118,7 @@ void OldMetadata::tick() {
     if (leader_.loop.now() - leader_.since < leader_.settings.client_lease) return;
     if (leader_.state.sessions().empty()) return raise_epochs();
     for (const SessionRow& row : leader_.state.sessions()) {
-        const LiveSession* session = leader_.sessions.active(row.id);
+        const LiveSession* session = leader_.clients.sessions.active(row.id);
         if (!session || !session->evicted) sessions_.evict(row.id, [] {});
     }
 }
@@ -181,7 +183,7 @@ void OldMetadata::end_adoption() {
 
 void OldMetadata::step(wire::CommandOpUnion op) {
     // The chunkds were kept out. They are not dead, and their chunks are not to be moved.
-    leader_.listens_since = leader_.loop.now();
+    leader_.chunkds.listens_since = leader_.loop.now();
     adopting_until_ = leader_.loop.now() + kComeBack;
     ++proposed_;
     leader_.propose(std::move(op), [this](const Result<wire::MetaReplyT>& reply) {

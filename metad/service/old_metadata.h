@@ -19,9 +19,9 @@
 // single-thread: the metad loop.
 #pragma once
 
-#include "metad/service/leader/chunk_scan.h"
-#include "metad/service/leader/leader.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/chunks/state/chunk_scan.h"
+#include "metad/service/leader.h"
+#include "metad/sessions/session_service.h"
 
 namespace lumeofs::metad {
 

@@ -10,12 +10,12 @@
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
 #include "common/wire/views.h"
-#include "metad/service/leader/addresses.h"
-#include "metad/service/leader/cluster_space.h"
-#include "metad/service/leader/preload.h"
+#include "metad/chunks/state/cluster_space.h"
+#include "metad/leader/addresses.h"
 #include "metad/service/mirror_service.h"
-#include "metad/service/sessions/export_guard.h"
-#include "metad/service/sessions/page_recall.h"
+#include "metad/sessions/export_guard.h"
+#include "metad/sessions/page_recall.h"
+#include "metad/sessions/preload.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -65,7 +65,7 @@ void QueryService::handle(const RpcPeer& peer, const RpcRequest& request) {
     if (!session) return;
     if (!leader_.passes.may_work(session->credential, 1))
         return request.responder.reply_ok(error_reply(Errc::busy, Passes::kOverLimit));
-    ExportGuard(leader_, session->id).take_in(&*message);
+    ExportGuard(leader_.clients, session->id).take_in(&*message);
     const Trace trace =
         leader_.requests->begin(wire::EnumNameQueryOp(message->op.type), session->id);
     session->operations.add(1, trace.began);
@@ -119,10 +119,10 @@ void QueryService::query(const std::shared_ptr<Asked>& asked) {
     const InodeId target = asked->trace.ino = target_of(asked->query);
     if (waits_for_logs(asked, target)) return;
     if (asked->query.op.AsReadDir() && !std::exchange(asked->readers_recalled, true) &&
-        recall_page_readers(leader_, asked->query, [this, asked] { query(asked); }))
+        recall_page_readers(leader_.clients, asked->query, [this, asked] { query(asked); }))
         return;
     if (!target || asked->flushed.contains(target) ||
-        !leader_.leases.written_by_other(session, target)) {
+        !leader_.clients.leases.written_by_other(session, target)) {
         return answer_query(*asked, nullptr);
     }
     leader_.requests->mark(asked->trace, &TimeParts::queue);
@@ -137,9 +137,9 @@ void QueryService::query(const std::shared_ptr<Asked>& asked) {
         }
     });
     if (!asked->query.op.AsGetLayout() && !asked->query.op.AsFindPath()) {
-        return leader_.leases.look(session, target, leader_.loop.now(), go_on);
+        return leader_.clients.leases.look(session, target, leader_.loop.now(), go_on);
     }
-    leader_.leases.claim(
+    leader_.clients.leases.claim(
         session, target, Claim::flush, leader_.loop.now(), [go_on]() mutable { go_on(nullptr); });
 }
 
@@ -149,9 +149,9 @@ bool QueryService::read_rows(const std::shared_ptr<Asked>& asked) {
     if (query.op.AsGetNodes()) return true;
     const auto read = [&] {
         const SessionId session{query.session};
-        touch_inode(leader_, session, wire::subject_of(query.op));
+        touch_inode(leader_.clients, session, wire::subject_of(query.op));
         asked->rows = leader_.state.query(query);
-        ExportGuard(leader_, session).add_xattrs(&*asked->rows);
+        ExportGuard(leader_.clients, session).add_xattrs(&*asked->rows);
     };
     if (leader_.state.try_read(read, leader_.guarded([this, asked] { this->query(asked); })))
         return true;
@@ -177,8 +177,8 @@ bool QueryService::is_for_mirror(const std::shared_ptr<Asked>& asked) {
         return true;
     }
     const auto* layout = asked->query.op.AsGetLayout();
-    if (layout && (leader_.readers.has(session, InodeId{layout->ino}) ||
-                   leader_.leases.held(session, InodeId{layout->ino}) != Lease::none))
+    if (layout && (leader_.clients.readers.has(session, InodeId{layout->ino}) ||
+                   leader_.clients.leases.held(session, InodeId{layout->ino}) != Lease::none))
         return false;
     return !planted_bug("metad.half_a_cut_is_shown") &&
            sessions_.hold_back().defers([this, asked] { query(asked); });
@@ -187,8 +187,8 @@ bool QueryService::is_for_mirror(const std::shared_ptr<Asked>& asked) {
 // True: it is answered. A session that has gone meanwhile has no export to be held to.
 bool QueryService::is_refused(const Asked& asked) {
     const SessionId session{asked.query.session};
-    const Status no = leader_.sessions.contains(session)
-                          ? ExportGuard(leader_, session).check(asked.query)
+    const Status no = leader_.clients.sessions.contains(session)
+                          ? ExportGuard(leader_.clients, session).check(asked.query)
                           : Status(Errc::no_session, "the session was ended");
     if (!no.is_ok()) send(asked, *wire::decode<wire::MetaReply>(error_reply(no.code(), no.text())));
     return !no.is_ok();
@@ -240,29 +240,31 @@ void QueryService::answer_query(Asked& asked, const wire::AttrT* shown) {
     if (const auto* op = query.op.AsGetLayout()) {
         const InodeId ino{op->ino};
         const bool is_search = op->grants_max != 0 && op->grants_max < op->count;
-        const bool writable = !is_search && leader_.leases.held(session, ino) == Lease::write;
+        const bool writable =
+            !is_search && leader_.clients.leases.held(session, ino) == Lease::write;
         reply = writable ? leader_.state.layout(ino, op->first, op->count, session, true)
                          : asked.take_rows(leader_.state);
         // A number for what is read under the lease, so that a recall can name it [27].
-        if (LiveSession* live = leader_.sessions.active(session)) reply.grant_number = live->grants;
-        reply.lease = static_cast<wire::LeaseMode>(leader_.leases.held(session, ino));
+        if (LiveSession* live = leader_.clients.sessions.active(session))
+            reply.grant_number = live->grants;
+        reply.lease = static_cast<wire::LeaseMode>(leader_.clients.leases.held(session, ino));
     } else if (const auto* nodes = query.op.AsGetNodes()) {
-        reply.nodes = node_addresses(leader_, nodes->known_version);
+        reply.nodes = node_addresses(leader_, leader_.chunkds, nodes->known_version);
         reply.nodes_version = leader_.state.nodes_version();
     } else if (const auto* list = query.op.AsReadDir(); list && list->write) {
         const auto directory = leader_.state.inode(InodeId{list->ino});
         // A log would go past a limit of operations.
-        const LiveSession* asker = leader_.sessions.active(session);
+        const LiveSession* asker = leader_.clients.sessions.active(session);
         if (directory && S_ISDIR(directory->mode) && asker &&
             !leader_.passes.is_limited(asker->credential) &&
-            ExportGuard(leader_, session).check_data(InodeId{list->ino}, true).is_ok() &&
+            ExportGuard(leader_.clients, session).check_data(InodeId{list->ino}, true).is_ok() &&
             sessions_.directories().grant(session, *directory, *list)) {
             reply = asked.take_rows(leader_.state);
             reply.lease = wire::LeaseMode::write;
             reply.is_private = list->scope == wire::LeaseScope::only_private;
             // Shifting may squash an id in an ACL, which the client would show unchanged (N4).
             reply.logs_acls = leader_.format().has(Feature::logged_acls) &&
-                              !ExportGuard(leader_, session).hides_ids();
+                              !ExportGuard(leader_.clients, session).hides_ids();
             sessions_.directories().add_quotas(InodeId{list->ino}, &reply);
         }
     } else {
@@ -271,7 +273,8 @@ void QueryService::answer_query(Asked& asked, const wire::AttrT* shown) {
     if (shown && reply.attr) lay_over(*shown, reply.attr.get());
     if (const auto* op = query.op.AsStatFs(); op && reply.statfs) {
         add_room(InodeId{op->ino}, reply.statfs.get());
-        if (needs_freed_space(*op, *reply.statfs) && awaits_freed_space(leader_, asked.freeing)) {
+        if (needs_freed_space(*op, *reply.statfs) &&
+            awaits_freed_space(leader_.chunkds, asked.freeing)) {
             const auto again = std::make_shared<Asked>(asked);
             leader_.loop.after(kSecond / 5, leader_.guarded([this, again] { this->query(again); }));
             return;
@@ -286,8 +289,9 @@ void QueryService::answer_query(Asked& asked, const wire::AttrT* shown) {
 void QueryService::send(const Asked& asked, wire::MetaReplyT reply) {
     const SessionId session{asked.query.session};
     if (const auto* op = asked.query.op.AsGetXattr(); op && reply.attr)
-        ExportGuard(leader_, session).give_out_xattr(op->name, reply.attr->mode, &reply.data);
-    dress(leader_, session, &reply);
+        ExportGuard(leader_.clients, session)
+            .give_out_xattr(op->name, reply.attr->mode, &reply.data);
+    dress(leader_.clients, session, &reply);
     asked.responder.reply_ok(encoded(reply));
     leader_.requests->end(
         asked.trace, &TimeParts::queue, !is_failure(static_cast<Errc>(reply.errc)));
@@ -296,8 +300,8 @@ void QueryService::send(const Asked& asked, wire::MetaReplyT reply) {
 // The room of the chunkds, at the cost of the inode's policy. A quota may leave less.
 void QueryService::add_room(InodeId ino, wire::StatFsInfoT* info) const {
     const Policy policy = leader_.state.policy_of(ino);
-    const ClusterSpace all = cluster_space(leader_, policy, false);
-    const auto [total, used, free] = final_class_space(leader_, policy).value_or(all);
+    const ClusterSpace all = cluster_space(leader_.chunkds, policy, false);
+    const auto [total, used, free] = final_class_space(leader_.chunkds, policy).value_or(all);
     // Like the trash, other classes give a writer more room than df shows.
     const uint64_t most = info->total_bytes == 0 ? all.free : std::min(all.free, info->free_bytes);
     info->trash_bytes =

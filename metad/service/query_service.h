@@ -9,8 +9,8 @@
 
 #include <memory>
 
-#include "metad/service/leader/leader.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/service/leader.h"
+#include "metad/sessions/session_service.h"
 
 namespace lumeofs::metad {
 

@@ -3,7 +3,7 @@
 
 #include "common/base/log.h"
 #include "common/base/words.h"
-#include "metad/service/leader/porter.h"
+#include "metad/leader/porter.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -50,7 +50,8 @@ Status check_address(Leader& leader, const wire::RegisterT& op, const std::strin
     }
     const auto chunkds = chunkd_keys(leader.state);
     const auto there = chunkds.find(op.address);
-    if (there == chunkds.end() || (comes_from_there && !leader.nodes.may_serve(there->second.node)))
+    if (there == chunkds.end() ||
+        (comes_from_there && !leader.chunkds.nodes.may_serve(there->second.node)))
         return {};
     return Status(Errc::exist,
                   fmt::format("{0} advertises {1}, which {2} already uses: give it another "
@@ -65,7 +66,7 @@ Status check_unique(Leader& leader,
                     const std::shared_ptr<RpcPeer>& peer) {
     const NodeId id{op.node};
     const auto row = leader.state.node(id);
-    LiveNode* holder = leader.nodes.find(id);
+    LiveNode* holder = leader.chunkds.nodes.find(id);
     if (!row || holder == nullptr || row->uuid_high != op.uuid_high ||
         row->uuid_low != op.uuid_low || row->attempt == op.attempt || holder->peer == peer)
         return {};

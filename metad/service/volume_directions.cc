@@ -3,7 +3,7 @@
 
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
-#include "metad/service/leader/addresses.h"
+#include "metad/leader/addresses.h"
 
 namespace lumeofs::metad {
 

@@ -8,7 +8,7 @@
 #include <map>
 
 #include "common/rpc/peer.h"
-#include "metad/service/leader/volume_map.h"
+#include "metad/leader/volume_map.h"
 
 namespace lumeofs::metad {
 

@@ -11,7 +11,7 @@
 #include "common/base/words.h"
 #include "common/env/await.h"
 #include "common/rpc/nng_transport.h"
-#include "metad/service/leader/porter.h"
+#include "metad/leader/porter.h"
 
 namespace lumeofs::metad::tool {
 namespace {

@@ -11,7 +11,7 @@
 #include "common/wire/mirror.h"
 #include "metad/consensus/driver.h"
 #include "metad/namespace/state_machine.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 #include "metad/service/metad_service.h"
 #include "tests/support/world/space_bound.h"
 #include "tests/support/world/stripes.h"
@@ -94,7 +94,7 @@ void Checkers::holds() {
     }
     std::erase_if(unknown_holds_, [&](const auto& hold) {
         const auto [ino, id] = hold;
-        const metad::LiveSession* session = leader->sessions.find(id);
+        const metad::LiveSession* session = leader->clients.sessions.find(id);
         if (!state.session(id) || (session && session->known) || state.place_of(ino)) return true;
         // A read that hits a bad sector finds no rows, and ends the metad.
         if (std::ranges::count(state.holders_of(ino), id) == 0 && cluster_.leader() == server)
@@ -120,7 +120,7 @@ void Checkers::open_files() {
     if (state.mirror().role == wire::MirrorRole::following) unknown_opens_.clear();
     std::erase_if(unknown_opens_, [&](const auto& open) {
         const auto [ino, id] = open;
-        const metad::LiveSession* session = leader->sessions.find(id);
+        const metad::LiveSession* session = leader->clients.sessions.find(id);
         if (!state.session(id) || (session && (session->known || session->last_attach != 0)))
             return true;
         if (!state.inode(ino) && cluster_.leader() == server)
@@ -196,8 +196,8 @@ void Checkers::node_leases() {
     for (size_t i = 0; i < cluster_.chunkds(); ++i) {
         Process& process = cluster_.chunkd(i);
         if (!runs(process) || !process.chunkd->serving()) continue;
-        if (!leader->nodes.contains(NodeId{process.id}) ||
-            leader->nodes.may_serve(NodeId{process.id})) {
+        if (!leader->chunkds.nodes.contains(NodeId{process.id}) ||
+            leader->chunkds.nodes.may_serve(NodeId{process.id})) {
             continue;
         }
         cluster_.fail(fmt::format("I10: {} serves although its node lease is over", process.name));

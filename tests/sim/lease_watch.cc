@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 #include "metad/service/metad_service.h"
 
 namespace lumeofs::sim {
@@ -29,17 +29,17 @@ void LeaseWatch::tick(const std::vector<InodeId>& directories) {
 // that has not come to this leader yet.
 void LeaseWatch::one_writer(metad::Leader& leader, InodeId directory) {
     const auto holds = [&](const auto& session) {
-        return leader.leases.held(session.first, directory) == metad::Lease::write;
+        return leader.clients.leases.held(session.first, directory) == metad::Lease::write;
     };
-    if (std::ranges::none_of(leader.sessions, holds)) return;
-    for (const auto& [other, live] : leader.sessions) {
-        if (!leader.leases.written_by_other(other, directory) ||
-            !leader.readers.has(other, directory))
+    if (std::ranges::none_of(leader.clients.sessions, holds)) return;
+    for (const auto& [other, live] : leader.clients.sessions) {
+        if (!leader.clients.leases.written_by_other(other, directory) ||
+            !leader.clients.readers.has(other, directory))
             continue;
         const auto is_asked = [&, session = other](const metad::PendingRecall& recall) {
             return recall.session == session && recall.ino == directory;
         };
-        if (std::ranges::any_of(leader.readers.pending(), is_asked)) continue;
+        if (std::ranges::any_of(leader.clients.readers.pending(), is_asked)) continue;
         cluster_.fail(fmt::format("N1: session {} keeps directory {}, which another writes",
                                   other.value,
                                   directory.value));
@@ -49,7 +49,7 @@ void LeaseWatch::one_writer(metad::Leader& leader, InodeId directory) {
 void LeaseWatch::recalls(metad::Leader& leader) {
     const Nanos now = cluster_.world.now();
     std::map<uint64_t, Nanos> under_way;
-    for (const metad::PendingRecall& recall : leader.leases.pending()) {
+    for (const metad::PendingRecall& recall : leader.clients.leases.pending()) {
         const Nanos since = recalled_at_.try_emplace(recall.number, now).first->second;
         under_way.emplace(recall.number, since);
         if (now - std::max(since, promises_.quick_since(recall.session)) <= kObeyed) continue;

@@ -5,7 +5,7 @@
 
 #include "common/base/log.h"
 #include "metad/service/metad_service.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/sessions/session_service.h"
 
 namespace lumeofs::sim {
 
@@ -27,7 +27,7 @@ bool LockBook::has_ended(const Life& life) {
         if (leader == nullptr) continue;
         const uint64_t term = leader->term.value;
         last_term_ = std::max(last_term_, term);
-        const metad::LiveSession* live = leader->sessions.active(SessionId{life.session});
+        const metad::LiveSession* live = leader->clients.sessions.active(SessionId{life.session});
         if (live && !live->known) continue;  // this leader cannot tell yet
         if (live && !live->outage.locks_unknown && live->outage.locks_taken.empty()) {
             seen_in_term_.try_emplace(life.session, term);
@@ -101,7 +101,7 @@ void LockBook::tick(InodeId locked) {
     if (leader.term.value < last_term_) return;  // it was deposed, and does not know
     for (const auto& [key, hold] : holds_) {
         const SessionId session{hold.first.session};
-        const auto* live = leader.sessions.active(session);
+        const auto* live = leader.clients.sessions.active(session);
         if (!has_session(hold.first) || !live || !live->attached || file.lessee == session)
             continue;
         const auto covers = [&, which = key.first, type = hold.second](const Lock& one) {

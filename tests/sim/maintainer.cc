@@ -6,9 +6,9 @@
 #include "client/mount.h"
 #include "common/admin/router.h"
 #include "common/base/log.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 #include "metad/service/metad_service.h"
-#include "metad/service/sessions/stop_confirmations.h"
+#include "metad/sessions/stop_confirmations.h"
 
 namespace lumeofs::sim {
 namespace {
@@ -93,7 +93,7 @@ void Maintainer::check_confirmations() {
         const Process& process = cluster_.client(i);
         if (!process.loop || !process.started) continue;
         const SessionId id{process.vfs->parts().meta().session()};
-        const metad::LiveSession* session = leader->sessions.find(id);
+        const metad::LiveSession* session = leader->clients.sessions.find(id);
         const bool has_confirmed = session && metad::has_confirmed_stop(*leader, *session);
         if (!has_confirmed && !(phase_ == Phase::stopped && sessions_at_stop_.contains(id)))
             continue;

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "metad/consensus/driver.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 #include "metad/service/metad_service.h"
 
 namespace lumeofs::sim {
@@ -29,7 +29,7 @@ constexpr Nanos kQuick = kSecond / 2;
 
 bool is_disconnected(metad::MetadServer* server, SessionId id) {
     metad::Leader* leader = server ? server->service().leader() : nullptr;
-    const metad::LiveSession* session = leader ? leader->sessions.active(id) : nullptr;
+    const metad::LiveSession* session = leader ? leader->clients.sessions.active(id) : nullptr;
     return session != nullptr && !session->peer;
 }
 

@@ -5,7 +5,7 @@
 #include "common/base/log.h"
 #include "common/base/words.h"
 #include "metad/consensus/driver.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 #include "metad/service/metad_service.h"
 #include "tests/sim/trouble.h"
 
@@ -95,9 +95,9 @@ void Trouble::operate() {
     }
     metad::Leader* book = leader->metad->service().leader();
     if (book == nullptr) return;
-    for (const auto& [id, node] : book->nodes) {
+    for (const auto& [id, node] : book->chunkds.nodes) {
         const std::string path = "/nodes/" + chunkd_name(id);
-        const bool refused = !node.refused.empty() && !book->nodes.usable(id);
+        const bool refused = !node.refused.empty() && !book->chunkds.nodes.usable(id);
         if (refused || book->is_removed(id)) ask({"POST", path + "/readmit"});
         if (!healing_) continue;
         if (book->is_in_maintenance(id)) ask({"DELETE", path + "/maintenance"});

@@ -284,8 +284,8 @@ private:
         for (size_t i = 0; i < cluster_.chunkds(); ++i) {
             Process& process = cluster_.chunkd(i);
             const NodeId node{process.id};
-            if (runs(process) && process.chunkd->serving(group) && !leader->nodes.may_serve(node) &&
-                leader->nodes.contains(node)) {
+            if (runs(process) && process.chunkd->serving(group) &&
+                !leader->chunkds.nodes.may_serve(node) && leader->chunkds.nodes.contains(node)) {
                 cluster_.fail(
                     fmt::format("I10: {} serves group {} without its lease", process.name, group));
             }

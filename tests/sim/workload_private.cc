@@ -9,7 +9,7 @@
 #include "common/base/inode_flags.h"
 #include "common/base/log.h"
 #include "metad/namespace/records/sessions.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 #include "metad/service/metad_service.h"
 #include "tests/sim/workload.h"
 
@@ -20,7 +20,7 @@ namespace {
 Nanos latest_dormancy(Cluster& cluster) {
     metad::MetadServer* server = cluster.leader();
     metad::Leader* leader = server != nullptr ? server->service().leader() : nullptr;
-    if (leader == nullptr || leader->leases.expects_strangers()) return INT64_MAX;
+    if (leader == nullptr || leader->clients.leases.expects_strangers()) return INT64_MAX;
     // A missing client may have returned while a refusal was on its way.
     if (leader->loop.now() - leader->since < kSessionTimeout + 10 * kSecond) return INT64_MAX;
     Nanos latest = 0;

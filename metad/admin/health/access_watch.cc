@@ -3,7 +3,7 @@
 
 #include "common/base/words.h"
 #include "metad/admin/health/export_watch.h"
-#include "metad/service/leader/porter.h"
+#include "metad/leader/porter.h"
 
 namespace lumeofs::metad {
 
@@ -101,7 +101,7 @@ void AccessWatch::tick(const std::map<std::string, Seen>& seen, const Facts* las
 std::vector<ExpiringKey> AccessWatch::expiring_keys(const Facts& facts) {
     // The sessions of an expired key end, so its last use is remembered.
     std::erase_if(mounted_, [this](uint64_t id) { return !leader_.passes.has_ended(id); });
-    for (const auto& [id, session] : leader_.sessions) mounted_.insert(session.credential);
+    for (const auto& [id, session] : leader_.clients.sessions) mounted_.insert(session.credential);
     for (const VolumeFacts& volume : facts.volumes) {
         for (const Json& key : volume.share["keys"].items()) mounted_.insert(key["id"].number());
     }

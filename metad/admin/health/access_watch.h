@@ -8,7 +8,7 @@
 
 #include "metad/admin/health/facts.h"
 #include "metad/jobs/base/job.h"
-#include "metad/service/leader/export_rules.h"
+#include "metad/leader/export_rules.h"
 
 namespace lumeofs::metad {
 

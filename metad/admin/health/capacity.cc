@@ -2,7 +2,7 @@
 #include "metad/admin/health/capacity.h"
 
 #include "metad/admin/health/diagnose.h"
-#include "metad/service/leader/shared_disks.h"
+#include "metad/chunks/state/shared_disks.h"
 
 namespace lumeofs::metad {
 

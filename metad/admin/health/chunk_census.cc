@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "metad/service/repair/planner.h"
+#include "metad/chunks/repair/planner.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -20,9 +20,9 @@ ChunkCensus::Watched ChunkCensus::watched_now() const {
     const bool none_spare = std::min<size_t>(cluster.default_replicas, planner_.fewest_copies()) <=
                             cluster.min_write_replicas;
     Watched watched;
-    for (const auto& [id, node] : leader_.nodes) {
+    for (const auto& [id, node] : leader_.chunkds.nodes) {
         const bool leaves = none_spare ? leader_.is_drained(id) : leader_.is_decommissioning(id);
-        if (leaves || !leader_.nodes.usable(id)) watched[id] = leader_.state_of(id);
+        if (leaves || !leader_.chunkds.nodes.usable(id)) watched[id] = leader_.chunkds.state_of(id);
     }
     return watched;
 }
@@ -42,7 +42,7 @@ void ChunkCensus::begin() {
         last_.reset();
     }
     roomy_.clear();
-    for (const Candidate& one : leader_.candidates()) {
+    for (const Candidate& one : leader_.chunkds.candidates()) {
         if (one.usable && one.free_bytes >= kChunkSize) roomy_.push_back(one.node);
     }
     begun_ = leader_.loop.now();

@@ -10,9 +10,9 @@
 #pragma once
 
 #include "metad/admin/health/facts.h"
-#include "metad/service/leader/chunk_scan.h"
-#include "metad/service/leader/leader.h"
-#include "metad/service/repair/shard_keeper.h"
+#include "metad/chunks/repair/shard_keeper.h"
+#include "metad/chunks/state/chunk_scan.h"
+#include "metad/service/leader.h"
 
 namespace lumeofs::metad {
 

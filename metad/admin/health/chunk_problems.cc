@@ -5,7 +5,7 @@
 
 #include "common/base/words.h"
 #include "metad/admin/health/chunk_titles.h"
-#include "metad/service/repair/planner.h"
+#include "metad/chunks/repair/planner.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "metad/admin/health/diagnose.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 
 namespace lumeofs::metad {
 

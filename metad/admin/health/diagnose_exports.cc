@@ -7,7 +7,7 @@
 #include "common/base/text.h"
 #include "common/base/words.h"
 #include "metad/admin/health/diagnose.h"
-#include "metad/service/leader/export_rules.h"
+#include "metad/leader/export_rules.h"
 
 namespace lumeofs::metad {
 namespace {

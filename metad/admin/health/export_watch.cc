@@ -3,11 +3,11 @@
 
 #include "common/base/words.h"
 #include "metad/admin/health/gather.h"
+#include "metad/leader/export_rules.h"
+#include "metad/leader/exports.h"
 #include "metad/namespace/records/write_fence.h"
-#include "metad/service/leader/export_rules.h"
-#include "metad/service/leader/exports.h"
 #include "metad/service/old_metadata.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -74,7 +74,7 @@ void ExportWatch::add_mounts(const std::string& volume, Facts* facts) const {
     for (const DisplacedExport& one : displaced) {
         if (one.current_path.empty()) removed.insert(one.rule.directory.value);
     }
-    for (const auto& [id, session] : leader.sessions) {
+    for (const auto& [id, session] : leader.clients.sessions) {
         if (session.attached && session.peer && session.exported &&
             removed.contains(session.exported->root))
             add(id, session.peer->address());

@@ -15,7 +15,7 @@
 #include "metad/jobs/snapshots/snapshot_trouble.h"
 #include "metad/jobs/volumes/volume_facts.h"
 #include "metad/jobs/writer_facts.h"
-#include "metad/service/leader/disk_room.h"
+#include "metad/leader/disk_room.h"
 
 namespace lumeofs::metad {
 

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "metad/service/chunks/families.h"
+#include "metad/chunks/configs/families.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "metad/jobs/base/paths.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 
 namespace lumeofs::metad {
 

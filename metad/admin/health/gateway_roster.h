@@ -11,7 +11,7 @@
 
 #include "common/admin/json.h"
 #include "metad/admin/health/gateway_facts.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 
 namespace lumeofs::metad {
 

@@ -7,17 +7,17 @@
 #include "common/wire/lost_pages.h"
 #include "metad/admin/health/quota_states.h"
 #include "metad/admin/health/storage_classes.h"
+#include "metad/chunks/configs/copy_checks.h"
+#include "metad/chunks/repair/mover.h"
+#include "metad/chunks/repair/planner.h"
 #include "metad/jobs/base/paths.h"
 #include "metad/namespace/records/nodes.h"
 #include "metad/namespace/records/restore.h"
 #include "metad/namespace/records/upkeep.h"
 #include "metad/namespace/records/write_fence.h"
-#include "metad/service/chunks/copy_checks.h"
 #include "metad/service/old_metadata.h"
-#include "metad/service/repair/mover.h"
-#include "metad/service/repair/planner.h"
-#include "metad/service/sessions/recovery_directories.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/sessions/recovery_directories.h"
+#include "metad/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -30,7 +30,7 @@ constexpr uint32_t kUnreachableAfter = 3;  // surveys
 constexpr Nanos kClientStuckAfter = 2 * kSecond;
 
 Progress progress_of(const Leader& leader, std::string_view kind, Purpose purpose) {
-    const Pace::Tally tally = leader.pace.tally(purpose);
+    const Pace::Tally tally = leader.chunkds.pace.tally(purpose);
     const Nanos now = leader.loop.now();
     Progress task{kind, "running"};
     task.done = tally.done;
@@ -49,7 +49,8 @@ Progress repair_of(const Leader& leader, const ChunkCount& count, Nanos due_sinc
         blocked += chunks;
         task.why = why;
     }
-    const Nanos still = leader.loop.now() - std::max(due_since, leader.pace.tally({}).moved);
+    const Nanos still =
+        leader.loop.now() - std::max(due_since, leader.chunkds.pace.tally({}).moved);
     if (task.left == 0 && count.whole) {
         task.state = task.done == 0 ? "idle" : "done";
     } else if (still > kStuckAfter) {
@@ -80,8 +81,8 @@ Progress drain_of(const LeaderParts& at, const DrainOrder& asked, const ChunkCou
     if (for_good && count.whole) task.done = std::max(*asked.chunks_at_start, of.held) - of.held;
     if (task.left == 0 && count.whole) {
         task.state = "done";
-    } else if (!at.leader.pace.is_under_way(purpose)) {
-        const bool yields = for_good && at.leader.pace.repairs(at.leader.loop.now());
+    } else if (!at.leader.chunkds.pace.is_under_way(purpose)) {
+        const bool yields = for_good && at.leader.chunkds.pace.repairs(at.leader.loop.now());
         task.why = yields ? "repair has priority" : at.mover.hindrance(asked.node);
         if (!task.why.empty()) task.state = "paused";
     }
@@ -112,15 +113,15 @@ ChunkdFacts chunkd_of(const LeaderParts& at,
                       const ChunkCount& count,
                       const std::map<std::string, Seen>& seen) {
     const Leader& leader = at.leader;
-    const LiveNode& live = leader.nodes.at(row.id);
+    const LiveNode& live = leader.chunkds.nodes.at(row.id);
     const Nanos now = leader.loop.now();
     ChunkdFacts node;
     node.id = row.id;
     node.address = row.address;
     node.zone = row.zone;
     node.host = row.host;
-    node.state = leader.state_of(row.id);
-    node.late = node.online() && (!live.peer || !leader.nodes.heard(row.id));
+    node.state = leader.chunkds.state_of(row.id);
+    node.late = node.online() && (!live.peer || !leader.chunkds.nodes.heard(row.id));
     const auto survey = seen.find(chunkd_name(row.id));
     const uint32_t unanswered = survey == seen.end() ? 0 : survey->second.unanswered;
     node.only_sends = node.online() && unanswered >= kUnreachableAfter;
@@ -133,7 +134,7 @@ ChunkdFacts chunkd_of(const LeaderParts& at,
     node.full = live.full;
     node.silent = now - std::max({live.last_beat, live.here_since, leader.since});
     node.in_state = node.online() ? now - live.here_since : node.silent;
-    if (leader.expected_back(row.id) && !leader.is_stopped()) {
+    if (leader.chunkds.expected_back(row.id) && !leader.is_stopped()) {
         const ServiceSettings& waits = leader.settings;
         node.waited_for = (live.goodbye ? waits.maintenance : waits.node_timeout) - node.silent;
     }
@@ -175,7 +176,7 @@ std::set<ChunkId> unreadable_chunks(const Leader& leader, const std::map<std::st
     for (auto at = bad_at.begin(); at != bad_at.end() && looked_up++ < kBlocksLookedUp; ++at) {
         const auto row = leader.state.any_chunk(at->first.first);
         const auto may_have_it = [&](NodeId node) {
-            return leader.nodes.usable(node) && !at->second.contains(node);
+            return leader.chunkds.nodes.usable(node) && !at->second.contains(node);
         };
         if (!row || (row->stripe && row->stripe->id != at->first.first)) continue;
         const auto good = std::ranges::count_if(row->holders(), may_have_it);
@@ -187,9 +188,9 @@ std::set<ChunkId> unreadable_chunks(const Leader& leader, const std::map<std::st
 // A primary names these among its lost chunks, but does not count them as lost.
 void count_chunks_on_missing_disks(const Leader& leader, Facts* facts) {
     uint64_t waiting = 0;
-    for (const auto& [id, node] : leader.nodes) {
+    for (const auto& [id, node] : leader.chunkds.nodes) {
         if (node.lost_chunks >= wire::kLostPerBeat) continue;  // the names lag behind the count
-        if (leader.nodes.usable(id) && node.lost.size() > node.lost_chunks)
+        if (leader.chunkds.nodes.usable(id) && node.lost.size() > node.lost_chunks)
             waiting += node.lost.size() - node.lost_chunks;
     }
     if (waiting > 0) facts->count.by_copies[0] += waiting;
@@ -198,7 +199,7 @@ void count_chunks_on_missing_disks(const Leader& leader, Facts* facts) {
 
 void name_damaged_files(const LeaderParts& at, DamagedFiles& damaged, Paths& paths, Facts* facts) {
     constexpr size_t kExamples = 100;
-    std::set<ChunkId> lost = at.leader.nodes.lost_chunks({}, kExamples);
+    std::set<ChunkId> lost = at.leader.chunkds.nodes.lost_chunks({}, kExamples);
     const std::set<ChunkId>& stripes = at.shards.lost();
     lost.insert(stripes.begin(), std::ranges::next(stripes.begin(), kExamples, stripes.end()));
     facts->lost_files = damaged.lost.names(lost, paths);
@@ -215,7 +216,7 @@ void name_damaged_files(const LeaderParts& at, DamagedFiles& damaged, Paths& pat
 std::vector<StuckClient> stuck_clients(const Leader& leader, Paths& paths) {
     std::vector<StuckClient> stuck;
     std::set<SessionId> named;
-    for (const PendingRecall& recall : leader.leases.pending()) {
+    for (const PendingRecall& recall : leader.clients.leases.pending()) {
         const Nanos age = leader.loop.now() - recall.started;
         if (age < kClientStuckAfter || named.size() == kFilesNamed) continue;
         if (!named.insert(recall.session).second) continue;
@@ -266,9 +267,10 @@ Facts gather(const LeaderParts& at,
     facts.wanted = leader.state.cluster().default_replicas;
     facts.least = leader.state.cluster().min_write_replicas;
     for (const NodeRow& row : leader.node_rows()) {
-        if (!leader.nodes.contains(row.id) || leader.is_removed(row.id)) continue;
+        if (!leader.chunkds.nodes.contains(row.id) || leader.is_removed(row.id)) continue;
         facts.chunkds.push_back(chunkd_of(at, row, count, seen));
-        if (leader.nodes.usable(row.id)) facts.lost_chunks += leader.nodes.at(row.id).lost_chunks;
+        if (leader.chunkds.nodes.usable(row.id))
+            facts.lost_chunks += leader.chunkds.nodes.at(row.id).lost_chunks;
     }
     // A node that has died, or was started again, fails everybody.
     const auto was_here = [&](NodeId id) {
@@ -276,7 +278,7 @@ Facts gather(const LeaderParts& at,
         return node && node->online() && !node->late &&
                node->in_state > 2 * Complaints::kRemembered;
     };
-    for (const auto& pair : leader.complaints.pairs(now)) {
+    for (const auto& pair : leader.chunkds.complaints.pairs(now)) {
         if (was_here(pair.first) && was_here(pair.second)) facts.broken_links.push_back(pair);
     }
     facts.group = leader.consensus.status();
@@ -287,7 +289,7 @@ Facts gather(const LeaderParts& at,
     facts.generation = leader.state.cluster().generation;
     facts.adopting = at.old.is_adopting();
     facts.group_has_room = leader.consensus.has_room();
-    facts.purged_early = leader.pressure.purged_inodes;
+    facts.purged_early = leader.chunkds.pressure.purged_inodes;
     const auto& silences = leader.consensus.figures().silences;
     facts.leaders_fall_silent =
         silences.size() == ConsensusFigures::kSilencesKept && now - silences.front() < 15 * kMinute;
@@ -300,8 +302,8 @@ Facts gather(const LeaderParts& at,
     facts.to_convert = at.planner.waiting();
     facts.crowded_chunks = at.mover.crowded_chunks();
     facts.exposed_chunks = at.mover.exposed_chunks();
-    for (const auto& [id, node] : leader.nodes)
-        facts.doubted_chunks += leader.nodes.usable(id) ? node.damaged_copies : 0;
+    for (const auto& [id, node] : leader.chunkds.nodes)
+        facts.doubted_chunks += leader.chunkds.nodes.usable(id) ? node.damaged_copies : 0;
     facts.count = count;
     count_chunks_on_missing_disks(leader, &facts);
     facts.seen = seen;

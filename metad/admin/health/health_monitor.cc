@@ -6,8 +6,8 @@
 #include "metad/admin/health/capacity.h"
 #include "metad/admin/health/gather.h"
 #include "metad/admin/health/volume_trouble.h"
+#include "metad/chunks/repair/mover.h"
 #include "metad/namespace/records/upkeep.h"
-#include "metad/service/repair/mover.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -68,14 +68,14 @@ void HealthMonitor::measure() {
 // Right after an election all chunkds would look dead: each has a beat's time to be heard.
 bool HealthMonitor::may_hear_more() const {
     return leader_.loop.now() - leader_.since < 2 * kBeat &&
-           std::ranges::any_of(leader_.nodes, [this](const auto& node) {
-               return leader_.state_of(node.first) == wire::NodeState::suspect;
+           std::ranges::any_of(leader_.chunkds.nodes, [this](const auto& node) {
+               return leader_.chunkds.state_of(node.first) == wire::NodeState::suspect;
            });
 }
 
 void HealthMonitor::report(std::function<void(const Report&)> then) {
     if (is_of_cluster()) survey();
-    const bool awaits_survey = std::ranges::any_of(leader_.nodes, [this](const auto& node) {
+    const bool awaits_survey = std::ranges::any_of(leader_.chunkds.nodes, [this](const auto& node) {
         const auto asked = asked_at_.find(chunkd_name(node.first));
         return asked != asked_at_.end() && !seen_.contains(asked->first) &&
                leader_.loop.now() - asked->second < kBeat;
@@ -116,7 +116,7 @@ void HealthMonitor::find_stuck_moves(Facts& facts) {
         task.state = "stuck";
         if (task.why.empty()) task.why = "no chunk migration is completing";
     };
-    if (leader_.pace.repairs(now)) return;
+    if (leader_.chunkds.pace.repairs(now)) return;
     if (facts.rebalance.state == "running" && !context_.parts.mover.balancer().is_measuring())
         look({}, facts.rebalance);
     for (ChunkdFacts& node : facts.chunkds) {
@@ -128,8 +128,8 @@ Facts HealthMonitor::gather_with_volumes(ChunkCount count) {
     std::vector<VolumeFacts> all =
         is_of_cluster() ? jobs_.volumes.facts() : std::vector<VolumeFacts>();
     Watched nodes;
-    for (const auto& [id, node] : leader_.nodes) {
-        if (!leader_.nodes.usable(id)) nodes.away.push_back(id);
+    for (const auto& [id, node] : leader_.chunkds.nodes) {
+        if (!leader_.chunkds.nodes.usable(id)) nodes.away.push_back(id);
         if (leader_.is_decommissioning(id)) nodes.leaving.push_back(id);
         if (leader_.is_in_maintenance(id)) nodes.resting.push_back(id);
     }
@@ -150,8 +150,8 @@ Facts HealthMonitor::gather_with_volumes(ChunkCount count) {
 void HealthMonitor::counted(const ChunkCount& count) {
     const Nanos now = leader_.loop.now();
     if (count.all_short() == count.awaited) repair_due_since_ = now;
-    if (count.all_short() == 0 && now - leader_.pace.tally({}).moved > kMinute)
-        leader_.pace.forget({});
+    if (count.all_short() == 0 && now - leader_.chunkds.pace.tally({}).moved > kMinute)
+        leader_.chunkds.pace.forget({});
     Report report{gather_with_volumes(count), {}};
     for (ChunkdFacts& node : report.facts.chunkds) node.missing = roll_call_.is_missing(node.id);
     report.facts.waiting_metads = waiting_metads_;
@@ -222,7 +222,7 @@ std::vector<Daemon> HealthMonitor::daemons() const {
             all.push_back({metad_name(member.node), member.address, true});
     }
     for (const NodeRow& row : leader_.node_rows()) {
-        if (leader_.nodes.usable(row.id)) all.push_back({chunkd_name(row.id), row.address});
+        if (leader_.chunkds.nodes.usable(row.id)) all.push_back({chunkd_name(row.id), row.address});
     }
     return all;
 }

@@ -3,7 +3,7 @@
 #include "common/base/volume_words.h"
 #include "metad/admin/health/diagnose.h"
 #include "metad/admin/health/gather.h"
-#include "metad/service/leader/exports.h"
+#include "metad/leader/exports.h"
 #include "metad/service/mirror_service.h"
 
 namespace lumeofs::metad {

@@ -19,8 +19,8 @@ void RollCall::take(Task then) {
 
 bool RollCall::is_missing(NodeId chunkd) const {
     const auto missed = missed_at_.find(chunkd);
-    return missed != missed_at_.end() && leader_.nodes.usable(chunkd) &&
-           leader_.nodes.at(chunkd).last_beat <= missed->second;
+    return missed != missed_at_.end() && leader_.chunkds.nodes.usable(chunkd) &&
+           leader_.chunkds.nodes.at(chunkd).last_beat <= missed->second;
 }
 
 void RollCall::begin_round() {
@@ -31,7 +31,8 @@ void RollCall::begin_round() {
             ask(member.address, member.node, true);
     }
     for (const NodeRow& row : leader_.node_rows()) {
-        if (leader_.nodes.usable(row.id) && !is_missing(row.id)) ask(row.address, row.id, false);
+        if (leader_.chunkds.nodes.usable(row.id) && !is_missing(row.id))
+            ask(row.address, row.id, false);
     }
     poll();
 }
@@ -42,7 +43,9 @@ void RollCall::ask(const std::string& address, NodeId node, bool is_metad) {
         if (round != round_) return;
         if (answer.error_code() == "unreachable") {
             // Unless its own connection has ended too, a heartbeat may still come.
-            if (is_metad || !leader_.nodes.usable(node) || leader_.nodes.at(node).peer) return;
+            if (is_metad || !leader_.chunkds.nodes.usable(node) ||
+                leader_.chunkds.nodes.at(node).peer)
+                return;
             missed_at_[node] = leader_.loop.now();
         }
         (is_metad ? metads_ : chunkds_).erase(node);
@@ -58,7 +61,8 @@ void RollCall::poll() {
         if (!answers(member) || now - member.silent_for > fresh_from) metads_.erase(member.node);
     }
     std::erase_if(chunkds_, [&](NodeId node) {
-        return !leader_.nodes.usable(node) || leader_.nodes.at(node).last_beat > fresh_from;
+        return !leader_.chunkds.nodes.usable(node) ||
+               leader_.chunkds.nodes.at(node).last_beat > fresh_from;
     });
     if (now - fresh_from > kRollCallPatience) {
         for (const NodeId node : std::exchange(chunkds_, {})) missed_at_[node] = now;

@@ -3,12 +3,12 @@
 
 #include "common/base/words.h"
 #include "metad/admin/health/gather.h"
-#include "metad/service/leader/shared_disks.h"
+#include "metad/chunks/state/shared_disks.h"
 
 namespace lumeofs::metad {
 
 void gather_classes(const LeaderParts& at, Facts* facts) {
-    const auto& moves = at.leader.class_moves;
+    const auto& moves = at.leader.chunkds.class_moves;
     for (const auto& [wanted, chunks] : moves.waiting) {
         if (chunks > 0) facts->off_class[wanted.text()] = chunks;
     }

@@ -16,7 +16,7 @@ std::vector<Daemon> all_daemons(const Leader& leader) {
     for (const auto& member : leader.consensus.status().members)
         all.push_back({metad_name(member.node), member.address, true});
     for (const NodeRow& row : leader.node_rows()) {
-        if (leader.nodes.contains(row.id) && !leader.is_removed(row.id))
+        if (leader.chunkds.nodes.contains(row.id) && !leader.is_removed(row.id))
             all.push_back({chunkd_name(row.id), row.address});
     }
     return all;

@@ -54,7 +54,7 @@ void list_activity(Office& at, const ApiRequest& request, const ApiDone& done) {
     const Nanos now = at.leader.loop.now();
     ActivitySums sums;
     uint64_t reporting = 0, pending = 0;
-    for (auto& [id, session] : at.leader.sessions) {
+    for (auto& [id, session] : at.leader.clients.sessions) {
         if (!session.peer || session.ending) continue;
         session.traffic.activity_wanted_until = now + kActivityWantedFor;
         const std::optional<wire::ActivityT>& report = session.traffic.activity;

@@ -8,8 +8,8 @@
 #include "metad/admin/routes/legacy_fields.h"
 #include "metad/admin/routes/node_names.h"
 #include "metad/admin/routes/replica_classes.h"
-#include "metad/service/chunks/copy_checks.h"
-#include "metad/service/repair/shard_keeper.h"
+#include "metad/chunks/configs/copy_checks.h"
+#include "metad/chunks/repair/shard_keeper.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -24,10 +24,10 @@ std::string_view chunk_state(const LeaderParts& at, const ChunkRow& row) {
         const uint32_t online = at.shards.online(*row.stripe);
         return online < row.stripe->k ? "missing" : online < row.stripe->width() ? "short" : "ok";
     }
-    const auto online =
-        std::ranges::count_if(row.members, [&](NodeId node) { return leader.nodes.usable(node); });
+    const auto online = std::ranges::count_if(
+        row.members, [&](NodeId node) { return leader.chunkds.nodes.usable(node); });
     if (online == 0) return "missing";
-    if (leader.nodes.is_lost(row)) return "lost";
+    if (leader.chunkds.nodes.is_lost(row)) return "lost";
     return online < row.wanted ? "short" : "ok";
 }
 
@@ -36,7 +36,7 @@ Json replicas_json(const Leader& leader, const ChunkRow& row, std::string_view k
     const auto add = [&](NodeId node, const char* role) {
         replicas.push_back({{key, chunkd_name(node)},
                             {"role", role},
-                            {"state", wire::EnumNameNodeState(leader.state_of(node))}});
+                            {"state", wire::EnumNameNodeState(leader.chunkds.state_of(node))}});
     };
     for (NodeId node : row.members) add(node, replicas.empty() ? "primary" : "secondary");
     if (row.joiner) add(row.joiner, "joining");
@@ -224,7 +224,7 @@ void show_file(Office& at, const ApiRequest& request, const ApiDone& done) {
                        {"inline", attr->is_inline},
                        {"incomplete", at.jobs.incomplete.is_incomplete(ino)},
                        {"lost_data", at.jobs.incomplete.is_marked(ino)},
-                       {"open", at.leader.leases.is_open(ino)},
+                       {"open", at.leader.clients.leases.is_open(ino)},
                        {"chunks", chunks},
                        {"next", next == 0 ? Json() : Json(std::to_string(next))}};
     answer_with_classes(at, file, stored, done);

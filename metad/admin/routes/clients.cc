@@ -7,7 +7,7 @@
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/managers.h"
 #include "metad/jobs/base/paths.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -92,7 +92,7 @@ void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
     Leader& leader = at.leader;
     const Nanos now = leader.loop.now();
     std::map<SessionId, InodeId> owed;
-    for (const PendingRecall& recall : leader.leases.pending())
+    for (const PendingRecall& recall : leader.clients.leases.pending())
         owed.emplace(recall.session, recall.ino);
     const ManagedKeys managed(leader, request);
     const Json only_key = request.arguments["key"];
@@ -100,7 +100,9 @@ void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
     std::vector<Json> items;
     const auto& parked = at.parts.sessions.dormant().parked();
     std::map<SessionId, const LiveSession*> sessions;
-    for (auto it = leader.sessions.first_after(SessionId{after}); it != leader.sessions.end(); ++it)
+    for (auto it = leader.clients.sessions.first_after(SessionId{after});
+         it != leader.clients.sessions.end();
+         ++it)
         sessions.emplace(it->first, &it->second);
     for (auto it = parked.upper_bound(SessionId{after}); it != parked.end(); ++it)
         sessions.emplace(it->first, &it->second);
@@ -110,7 +112,7 @@ void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
         const auto row = leader.state.session(id);
         if (!row || !managed.contains(row->credential)) continue;
         const char* state =
-            leader.leases.is_dormant(id) || parked.contains(id) ? "dormant" : "live";
+            leader.clients.leases.is_dormant(id) || parked.contains(id) ? "dormant" : "live";
         // The leader's own count includes the closed files that a client caches.
         const bool is_reported = !live.traffic.release.empty();
         const wire::CredentialT* key = leader.cluster->state.credential(row->credential);
@@ -128,7 +130,7 @@ void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
              {"session", id.value},
              {"silent_ms", (now - live.last_renewed) / kMillisecond},
              {"open_files",
-              is_reported ? live.traffic.open_files : leader.leases.opened_by(id).size()},
+              is_reported ? live.traffic.open_files : leader.clients.leases.opened_by(id).size()},
              {"ops_per_s", static_cast<uint64_t>(live.operations.per_second(now))},
              {"owes", owed.contains(id) ? Json(paths.called(owed[id])) : Json()}});
         items.back().merge(traffic_json(live.traffic, now));

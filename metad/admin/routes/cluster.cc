@@ -123,7 +123,7 @@ Json status_json(const Leader& leader, const Report& report) {
              {"lost", facts.lost_chunks + facts.of_volumes("lost")},
              {"corrupt", corrupt}});
     out.set("clients",
-            {{"total", leader.sessions.size() + facts.of_volumes("clients")},
+            {{"total", leader.clients.sessions.size() + facts.of_volumes("clients")},
              {"waiting", facts.stuck_clients.size()}});
     out.set("raft", legacy_leader_fields(leader).merge(out["raft"]));
     out.merge(legacy_status_fields(leader, facts));

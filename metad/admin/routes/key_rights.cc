@@ -11,7 +11,7 @@
 #include "common/base/words.h"
 #include "common/wire/codec.h"
 #include "common/wire/id_map.h"
-#include "metad/service/leader/export_rules.h"
+#include "metad/leader/export_rules.h"
 
 namespace lumeofs::metad {
 namespace {

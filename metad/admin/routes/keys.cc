@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The generations of the cluster key (metad/service/leader/porter.h), and what programs ask about
+// The generations of the cluster key (metad/leader/porter.h), and what programs ask about
 // logins.
 #include "common/auth/certificate.h"
 #include "common/base/text.h"
@@ -9,8 +9,8 @@
 #include "common/wire/frame.h"
 #include "metad/admin/health/gather.h"
 #include "metad/admin/routes.h"
+#include "metad/leader/porter.h"
 #include "metad/namespace/records/cluster.h"
-#include "metad/service/leader/porter.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -61,8 +61,8 @@ void add_mounts_behind(Office& at, uint16_t current, std::vector<std::string>& b
                                          option));
         }
     };
-    for (const auto& [id, live] : leader.sessions) {
-        if (!leader.leases.is_dormant(id) && lags(live.credential, live.key_generation))
+    for (const auto& [id, live] : leader.clients.sessions) {
+        if (!leader.clients.leases.is_dormant(id) && lags(live.credential, live.key_generation))
             behind.push_back(client_name(leader.state, id));
     }
     add_dormant(dormant_key_holders(at), "");
@@ -92,15 +92,15 @@ void add_running_behind(Office& at, uint16_t current, std::vector<std::string>& 
         const NodeId chunkd{key.node};
         const bool lags = key.generation < current;
         // A new leader may not have heard the gateway yet.
-        if (key.gateway
-                ? (lags && leader.since > lately) ||
-                      std::ranges::any_of(at.gateway_logins, asks_with_old_key)
-                : lags && chunkd && !leader.is_removed(chunkd) && leader.nodes.may_serve(chunkd))
+        if (key.gateway ? (lags && leader.since > lately) ||
+                              std::ranges::any_of(at.gateway_logins, asks_with_old_key)
+                        : lags && chunkd && !leader.is_removed(chunkd) &&
+                              leader.chunkds.nodes.may_serve(chunkd))
             behind.push_back(name_of(key));
     }
-    for (const auto& [id, live] : leader.sessions) {
+    for (const auto& [id, live] : leader.clients.sessions) {
         if (live.credential != 0 && live.key_generation < current &&
-            !leader.leases.is_dormant(id) && !leader.passes.has_ended(live.credential))
+            !leader.clients.leases.is_dormant(id) && !leader.passes.has_ended(live.credential))
             behind.push_back(client_name(leader.state, id));
     }
     for (const VolumeFacts& one : at.jobs.volumes.facts()) {
@@ -162,8 +162,8 @@ std::vector<Json> find_copied(Leader& leader) {
 Nanos renewal_left(Office& at) {
     Leader& leader = at.leader;
     const auto rotation = record::KeyGeneration::load(leader.records(), record::KeyStage::current);
-    const size_t connections =
-        leader.sessions.size() + (at.jobs.volumes.facts().size() + 1) * leader.nodes.size();
+    const size_t connections = leader.clients.sessions.size() +
+                               (at.jobs.volumes.facts().size() + 1) * leader.chunkds.nodes.size();
     if (!rotation || connections <= kReconnectsAtOnce) return 0;
     constexpr Nanos kWhole = KeyRenewal::kDelay + KeyRenewal::kDuration + 5 * kBeat;
     return std::clamp<Nanos>(rotation->since + kWhole - leader.cluster_time(), 0, kWhole);

@@ -13,7 +13,7 @@ Json legacy_status_fields(const Leader& leader, const Facts& facts) {
     const ChunkCount& count = facts.count;
     return {{"cluster_id",
              fmt::format("{:016x}{:016x}", cluster.cluster_id_high, cluster.cluster_id_low)},
-            {"sessions", leader.sessions.size()},
+            {"sessions", leader.clients.sessions.size()},
             {"replicas", {{"default", facts.wanted}, {"min_write", facts.least}}},
             {"files", totals.inodes},
             {"bytes", totals.bytes},
@@ -41,8 +41,8 @@ Json legacy_chunkd_fields(const Facts& facts, const ChunkdFacts& node) {
 Json legacy_chunk_fields(const Leader& leader, const ChunkRow& row) {
     std::vector<Json> members;
     for (const NodeId node : row.holders()) {
-        members.push_back(
-            {{"node", node.value}, {"state", wire::EnumNameNodeState(leader.state_of(node))}});
+        members.push_back({{"node", node.value},
+                           {"state", wire::EnumNameNodeState(leader.chunkds.state_of(node))}});
     }
     return {{"chunk", row.id.value},
             {"inode", leader.state.user_of(row).ino.value},

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "metad/admin/health/facts.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 
 namespace lumeofs::metad {
 

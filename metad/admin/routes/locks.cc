@@ -6,7 +6,7 @@
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
 #include "metad/jobs/base/paths.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -15,8 +15,9 @@ constexpr uint64_t kLocksPerAnswer = 900;  // a row each, and a thousand for the
 
 // A mount with the lock lease tells of its locks only when it is asked. Inode 0: of all files.
 void with_all_locks(Office& at, InodeId ino, const Task& then) {
-    for (const auto& [id, session] : at.leader.sessions) {
-        if (!ino || at.leader.leases.has_open(id, ino)) at.parts.sessions.locks().call(id, ino);
+    for (const auto& [id, session] : at.leader.clients.sessions) {
+        if (!ino || at.leader.clients.leases.has_open(id, ino))
+            at.parts.sessions.locks().call(id, ino);
     }
     at.leader.loop.after(kLookAgain, at.leader.guarded(then));
 }
@@ -40,7 +41,7 @@ Json lock_json(Leader& leader, const Lock& lock, const std::string& file, const 
 // A silent lessee may hold anything.
 std::vector<Lock> holders_of(const LockService::File& file, const Leader& leader) {
     std::vector<Lock> locks = file.in_force();
-    const LiveSession* lessee = leader.sessions.find(file.lessee);
+    const LiveSession* lessee = leader.clients.sessions.find(file.lessee);
     if (lessee && (!lessee->peer || leader.loop.now() - lessee->last_renewed > 2 * kBeat)) {
         locks.push_back({.type = LockType::write, .session = file.lessee});
     }
@@ -68,7 +69,7 @@ void await_broken(Office& at, InodeId ino, std::vector<Lock> left, Nanos waited,
     if (left.empty()) return then();
     for (const Lock& one : left) {
         if (waited % kBeat == 0) locks.call(one.session, ino, wire::RecallKind::break_locks);
-        const LiveSession* session = at.leader.sessions.active(one.session);
+        const LiveSession* session = at.leader.clients.sessions.active(one.session);
         if (waited < kRecallLimit || !session || session->evicted) continue;
         at.parts.sessions.evict(one.session, [] {});
     }

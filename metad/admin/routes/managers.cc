@@ -3,8 +3,8 @@
 
 #include <algorithm>
 
-#include "metad/service/leader/exports.h"
-#include "metad/service/leader/porter.h"
+#include "metad/leader/exports.h"
+#include "metad/leader/porter.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -5,9 +5,9 @@
 #include "metad/admin/health/gather.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/tree_orders.h"
+#include "metad/chunks/configs/copy_checks.h"
+#include "metad/leader/exports.h"
 #include "metad/namespace/records/write_fence.h"
-#include "metad/service/chunks/copy_checks.h"
-#include "metad/service/leader/exports.h"
 #include "metad/service/mirror_service.h"
 
 namespace lumeofs::metad {
@@ -97,7 +97,7 @@ std::optional<ApiAnswer> doubt_about_data(Office& at, const Facts& site) {
         return refuse("conflict", "some data of this site's files or snapshots is not online");
     // The count goes by leases, which outlast a server.
     const auto may_be_gone = [&](const ChunkdFacts& node) {
-        return at.leader.nodes.usable(node.id) && (node.late || !node.responds());
+        return at.leader.chunkds.nodes.usable(node.id) && (node.late || !node.responds());
     };
     if (!site.is_own_count_whole || std::ranges::any_of(site.chunkds, may_be_gone) ||
         at.parts.copies.may_find_losses() || at.parts.shards.may_find_losses())

@@ -197,7 +197,8 @@ void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
     out.gauge("backup_last_success_seconds",
               "Unix time of this server's last full backup; 0 for never",
               last_backup(here) / kSecond);
-    out.gauge("clients", "Sessions", office ? office->leader.sessions.size() : totals.sessions);
+    out.gauge(
+        "clients", "Sessions", office ? office->leader.clients.sessions.size() : totals.sessions);
     out.gauge(
         "garbage_copies", "Replicas of deleted chunks not yet moved to the trash", totals.garbage);
     out.gauge("api_latency_ms",

@@ -54,9 +54,9 @@ std::string why_no_disk_is_spare(const Facts& facts, NodeId server) {
 
 // The next command may name the new class, which the leader learns from a heartbeat.
 void after_heartbeat(Leader& leader, NodeId id, Nanos since, const Task& done) {
-    const LiveNode* node = leader.nodes.find(id);
+    const LiveNode* node = leader.chunkds.nodes.find(id);
     if (!node || node->last_beat > since || leader.loop.now() - since > 2 * kBeat) return done();
-    leader.call(id);
+    leader.chunkds.call(id);
     const auto again = [=, &leader] { after_heartbeat(leader, id, since, done); };
     leader.loop.after(20 * kMillisecond, leader.guarded(again));
 }

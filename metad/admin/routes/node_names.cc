@@ -19,7 +19,7 @@ Result<NamedNode> find_among(const Leader& leader, const std::string& text, bool
         }
     };
     for (const NodeRow& row : leader.node_rows()) {
-        if (leader.nodes.contains(row.id)) look({row.id, false}, row.address);
+        if (leader.chunkds.nodes.contains(row.id)) look({row.id, false}, row.address);
     }
     for (const auto& member : leader.consensus.status().members) {
         if (metads) look({member.node, true}, member.address);

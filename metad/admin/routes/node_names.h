@@ -3,7 +3,7 @@
 // single-thread: the metad loop.
 #pragma once
 
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 
 namespace lumeofs::metad {
 

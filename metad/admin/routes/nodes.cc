@@ -185,13 +185,13 @@ void readmit(Office& at, NodeId id, const ApiDone& done) {
         return at.leader.propose(record::RemovedChunkd{id}.erase(),
                                  on_success(done, [=] { done(taken); }));
     }
-    const LiveNode& node = leader.nodes.at(id);
-    if (leader.nodes.may_serve(id) && (node.last_beat == 0 || !node.refused.empty())) {
+    const LiveNode& node = leader.chunkds.nodes.at(id);
+    if (leader.chunkds.nodes.may_serve(id) && (node.last_beat == 0 || !node.refused.empty())) {
         // This leader is new, or another disk came: the lease of the old one ends, or it is heard.
         leader.loop.after(kLookAgain, leader.guarded([&at, id, done] { readmit(at, id, done); }));
         return;
     }
-    if (leader.nodes.usable(id))
+    if (leader.chunkds.nodes.usable(id))
         return done(api_error(409, "conflict", name + " is online with its disk"));
     const Nanos silent = node.last_beat != 0 ? leader.loop.now() - node.last_beat : kJustOnline;
     if (silent < kJustOnline && node.refused.empty()) {
@@ -254,7 +254,7 @@ void set_maintenance(Office& at, const ApiRequest& request, const ApiDone& done)
     with_chunkd(at, request.subject, done, [=, &at](const Facts&, const ChunkdFacts& node) {
         record::Maintenance row{node.id};
         row.until = at.leader.loop.wall_now() + static_cast<Nanos>(hours) * kHour;
-        if (!node.migration) at.leader.pace.forget({Purpose::drain, node.id});
+        if (!node.migration) at.leader.chunkds.pace.forget({Purpose::drain, node.id});
         at.leader.propose(request.method == "DELETE" ? row.erase() : row.save(),
                           on_success(done, [=, &at] { tell_record(at, row.node, done); }));
     });
@@ -295,7 +295,7 @@ void remove_node(Office& at, const ApiRequest& request, const ApiDone& done) {
     with_chunkd(at, name, done, [=, &at](const Facts& facts, const ChunkdFacts& node) {
         if (const auto refusal = refusal_to_remove(at, facts, node, request.arguments))
             return done(*refusal);
-        at.leader.nodes.at(id).taken_out = false;
+        at.leader.chunkds.nodes.at(id).taken_out = false;
         at.leader.propose(record::RemovedChunkd{id}.save(),
                           on_success(done, [=] { done(removed); }));
     });

@@ -25,10 +25,10 @@ void answer_with_classes(Office& at,
         for (const Json& replica : chunk["replicas"].items()) {
             const std::string name = replica["node_id"].text();
             const NodeId id = parse_node_name(name);
-            const LiveNode* node = at.leader.nodes.find(id);
+            const LiveNode* node = at.leader.chunkds.nodes.find(id);
             if (uniform.contains(name)) continue;
             uniform[name] = node ? only_class(*node) : StorageClass();
-            if (!uniform[name] && at.leader.nodes.usable(id))
+            if (!uniform[name] && at.leader.chunkds.nodes.usable(id))
                 addresses.push_back(at.leader.state.node(id).value_or(NodeRow()).address);
         }
     }

@@ -9,7 +9,7 @@
 
 #include "common/admin/json.h"
 #include "common/auth/token.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 
 namespace lumeofs::metad {
 

@@ -5,8 +5,8 @@
 #include "common/base/text.h"
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
+#include "metad/leader/cluster_settings.h"
 #include "metad/namespace/records/settings.h"
-#include "metad/service/leader/cluster_settings.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -185,9 +185,10 @@ Status check_against_cluster(const Leader& leader, const SettingSpec& spec, uint
                                   "files: if it prevented elections, no command could undo it",
                                   spec.fallback));
     }
-    const auto chunkds = static_cast<uint64_t>(std::ranges::count_if(leader.nodes, [&](auto& node) {
-        return !leader.is_removed(node.first) && !leader.is_decommissioning(node.first);
-    }));
+    const auto chunkds =
+        static_cast<uint64_t>(std::ranges::count_if(leader.chunkds.nodes, [&](auto& node) {
+            return !leader.is_removed(node.first) && !leader.is_decommissioning(node.first);
+        }));
     const ClusterRow now = leader.state.cluster();
     const uint32_t has =
         spec.key == setting::kDefaultReplicas.key ? now.default_replicas : now.min_write_replicas;
@@ -320,8 +321,8 @@ void change_setting(Office& at, const ApiRequest& request, const ApiDone& done) 
     const record::Setting changed{spec.key, value, unsets};
     const bool erases = unsets && !setting::counts_replicas(spec);
     at.leader.propose(erases ? changed.erase() : changed.save(), on_success(done, [=, &at] {
-                          apply_settings(at.leader, at.here.service.settings());
-                          if (spec.daemon == SettingSpec::chunkd) at.leader.call_all();
+                          at.leader.update_settings(at.here.service.settings());
+                          if (spec.daemon == SettingSpec::chunkd) at.leader.chunkds.call_all();
                           answer_change(at, spec, before, at.leader.loop.now() + kSecond, done);
                       }));
 }

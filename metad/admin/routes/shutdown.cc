@@ -5,8 +5,8 @@
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
 #include "metad/namespace/records/write_fence.h"
-#include "metad/service/sessions/session_service.h"
-#include "metad/service/sessions/stop_confirmations.h"
+#include "metad/sessions/session_service.h"
+#include "metad/sessions/stop_confirmations.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -133,9 +133,10 @@ void list_own_mounts(Office& at, const ApiRequest&, const ApiDone& done) {
         if (!is_dormant) active.add(name);
         unflushed.add(name + " (" + why_unconfirmed(leader, session) + ")");
     };
-    for (const auto& [id, session] : leader.sessions) judge(session, leader.leases.is_dormant(id));
+    for (const auto& [id, session] : leader.clients.sessions)
+        judge(session, leader.clients.leases.is_dormant(id));
     for (const auto& [id, session] : service.dormant().parked()) judge(session, true);
-    if (const size_t files = stop ? leader.leases.written().size() : 0; files > 0) {
+    if (const size_t files = stop ? leader.clients.leases.written().size() : 0; files > 0) {
         const std::string text = count_text(files, "file") + " being written";
         if (active.empty()) active.add(text);
         if (unflushed.empty()) unflushed.add(text);

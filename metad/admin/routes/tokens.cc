@@ -12,8 +12,8 @@
 #include "metad/admin/routes/key_rights.h"
 #include "metad/admin/routes/managers.h"
 #include "metad/admin/routes/s3_credentials.h"
-#include "metad/service/leader/porter.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/leader/porter.h"
+#include "metad/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -214,7 +214,7 @@ Result<NodeId> metad_to_enrol(Office& at, const ApiRequest& request) {
 Result<NodeId> node_to_enrol(Leader& leader, const ApiRequest& request) {
     LFS_ASSIGN(const uint64_t named, request.number("node", 0, 1, kMaxNodeId));
     NodeId next = kFirstChunkd;
-    next.value = std::max(next.value, leader.nodes.highest_id().value + 1);
+    next.value = std::max(next.value, leader.chunkds.nodes.highest_id().value + 1);
     for (const auto& [id, key] : leader.state.credentials()) {
         next.value = std::max(next.value, key.node + 1);
         if (named == 0 || key.node != named || key.revoked_ns != 0) continue;
@@ -238,7 +238,7 @@ void end_sessions_of(Office& at, const Json& revoked, Nanos patient_until, const
             return id == credential ||
                    (key && key->issuer == issuer && at.leader.passes.has_ended(id));
         };
-        bool is_used = std::ranges::any_of(at.leader.sessions, [&ends](const auto& one) {
+        bool is_used = std::ranges::any_of(at.leader.clients.sessions, [&ends](const auto& one) {
             return ends(one.second.credential) && !one.second.ending;
         });
         std::string unheard;
@@ -439,7 +439,7 @@ void revoke_token(Office& at, const ApiRequest& request, const ApiDone& done) {
     const Nanos now = at.leader.loop.wall_now();
     if (key.revoked_ns == 0) key.revoked_ns = now, key.revoked_by = request.caller;
     save_keys(at, {key}, revoke_token, request, done, [=, &at] {
-        at.leader.call_all();
+        at.leader.chunkds.call_all();
         end_sessions_of(at,
                         key_json(at.leader, key, now),
                         at.leader.loop.now() + 2 * kElectionTimeoutMax,

@@ -21,7 +21,7 @@ struct TreeFlush : std::enable_shared_from_this<TreeFlush> {
         for (size_t i = 0; i < kLeasesFlushedPerStep && !left.empty(); ++i, left.pop_back()) {
             if (!leader.state.is_below(left.back(), top, &known)) continue;
             ++awaited;
-            leader.leases.claim(
+            leader.clients.leases.claim(
                 {}, left.back(), Claim::flush, leader.loop.now(), leader.guarded([self, &leader] {
                     self->count_down(leader);
                 }));
@@ -42,7 +42,7 @@ struct TreeFlush : std::enable_shared_from_this<TreeFlush> {
 void flush_tree(Leader& leader, InodeId top, Task then) {
     const auto flush = std::make_shared<TreeFlush>();
     flush->top = top;
-    flush->left = leader.leases.written();
+    flush->left = leader.clients.leases.written();
     flush->then = std::move(then);
     flush->step(leader);
 }

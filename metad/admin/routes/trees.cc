@@ -10,10 +10,10 @@
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/tree_orders.h"
 #include "metad/admin/routes/user_scope.h"
+#include "metad/chunks/repair/planner.h"
 #include "metad/jobs/base/paths.h"
 #include "metad/jobs/base/tree_view.h"
 #include "metad/namespace/records/snapshot_lock.h"
-#include "metad/service/repair/planner.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -57,7 +57,8 @@ void set_rules(Office& at,
 // Such a policy is accepted, since more servers may be about to join.
 std::string policy_remark(const Leader& leader, const Policy& policy) {
     const auto servers = static_cast<uint64_t>(std::ranges::count_if(
-        leader.nodes, [&leader](const auto& node) { return !leader.is_removed(node.first); }));
+        leader.chunkds.nodes,
+        [&leader](const auto& node) { return !leader.is_removed(node.first); }));
     if (!policy.is_coded() || policy.k + policy.m <= servers) return "";
     return fmt::format(
         "ec:{}+{} needs {} chunk servers, and the cluster has {}: the data stays replicated until "
@@ -75,7 +76,7 @@ Json policy_json(Office& at, InodeId ino, const std::string& path) {
         if (policy.is_coded() || (policy.has_cold_stage() && what == Planner::kCold))
             waiting.push_back({{"chunks", chunks}, {"for", what}});
     }
-    for (const auto& [wanted, chunks] : at.leader.class_moves.waiting) {
+    for (const auto& [wanted, chunks] : at.leader.chunkds.class_moves.waiting) {
         if (wanted != policy.hot_class && wanted != policy.cold_class) continue;
         waiting.push_back({{"chunks", chunks}, {"for", "space in the class " + wanted.text()}});
     }

@@ -5,8 +5,8 @@
 #include "metad/admin/health/daemon_replies.h"
 #include "metad/admin/health/gather.h"
 #include "metad/admin/routes.h"
-#include "metad/service/repair/mover.h"
-#include "metad/service/repair/shard_keeper.h"
+#include "metad/chunks/repair/mover.h"
+#include "metad/chunks/repair/shard_keeper.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -71,7 +71,7 @@ ShardRepairs count_shard_repairs(const Office& at, const ChunkCount& count) {
     ShardRepairs repairs{count.coded_short, count.coded_missing};
     const ShardKeeper& shards = at.parts.shards;
     const auto is_online = [&at](NodeId node) {
-        return at.leader.state_of(node) == wire::NodeState::online;
+        return at.leader.chunkds.state_of(node) == wire::NodeState::online;
     };
     for (const ChunkId id : shards.doubted_or_lost()) {
         const bool is_lost = shards.lost().contains(id);
@@ -138,7 +138,7 @@ void recovery_status(Office& at, const ApiRequest& request, const ApiDone& done)
 void start_recovery(Office& at, const ApiRequest& request, const ApiDone& done) {
     report_once_counted(at, [=, &at](const Report& report) {
         for (const ChunkdFacts& node : report.facts.chunkds) {
-            if (!node.online() || node.late) at.leader.nodes.at(node.id).given_up = true;
+            if (!node.online() || node.late) at.leader.chunkds.nodes.at(node.id).given_up = true;
         }
         recovery_status(at, request, done);
     });
@@ -154,7 +154,7 @@ void rebuild_shards(Office& at, const ApiRequest&, const ApiDone& done) {
             if (any_coded && !may_be_away) continue;
             if (at.leader.state.stripes_of_node(node.id, {}, 1).empty()) continue;
             any_coded = true;
-            if (may_be_away) at.leader.nodes.at(node.id).given_up = true;
+            if (may_be_away) at.leader.chunkds.nodes.at(node.id).given_up = true;
             if (node.late) silent = node.id;
         }
         at.health.report([=, &at](const Report& report) {
@@ -192,7 +192,7 @@ void rebalance_status(Office& at, const ApiRequest& request, const ApiDone& done
 
 void start_rebalance(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (at.parts.mover.balancer().is_wanted()) return rebalance_status(at, request, done);
-    at.leader.pace.forget({Purpose::rebalance});
+    at.leader.chunkds.pace.forget({Purpose::rebalance});
     at.leader.propose(record::Rebalance().save(),
                       on_success(done, [=, &at] { rebalance_status(at, request, done); }));
 }

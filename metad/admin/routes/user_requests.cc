@@ -8,7 +8,7 @@
 #include "metad/admin/routes/tree_orders.h"
 #include "metad/admin/routes/user_scope.h"
 #include "metad/jobs/base/paths.h"
-#include "metad/service/sessions/export_guard.h"
+#include "metad/sessions/export_guard.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -33,14 +33,14 @@ Result<UserScope> scope_of(Leader& leader,
                            const ApiRequest& request,
                            const wire::CallerT& user,
                            bool changes) {
-    const LiveSession* session = leader.sessions.active(session_in(request));
+    const LiveSession* session = leader.clients.sessions.active(session_in(request));
     if (!session || !session->attached || !session->peer ||
         session->peer->address() != request.address ||
         session->credential != request.from.login.credential)
         return Status(Errc::unavailable, "the mount is not attached to this leader; try again");
     if (!leader.passes.may_work(session->credential, 1))
         return Status(Errc::unavailable, Passes::kOverLimit);
-    ExportGuard guard(leader, session->id);
+    ExportGuard guard(leader.clients, session->id);
     UserScope scope{InodeId{request.arguments["directory"].number()}};
     if (!leader.state.inode(scope.root) || !guard.check_inside(scope.root).is_ok())
         return Status(Errc::noent, "the directory was removed, or moved out of the export");
@@ -94,7 +94,7 @@ std::vector<Json> owner_quotas(Leader& leader,
     if (leader.state.accounting() == Accounting::off) return items;
     const InodeId own = Owner{Owner::Kind::user, in_cluster.uid}.account();
     if (leader.state.rule(own).has_quota() ||
-        ExportGuard(leader, session).check_inside(kRootInode).is_ok())
+        ExportGuard(leader.clients, session).check_inside(kRootInode).is_ok())
         items.push_back(owner_quota_json(leader, own).set("id", on_host.uid));
     std::map<uint32_t, uint32_t> groups{{in_cluster.gid, on_host.gid}};
     for (size_t i = 0; i < on_host.groups.size(); ++i)

@@ -93,21 +93,21 @@ Json share_of(const Leader& leader) {
     for (const Seat& seat : seats_of(leader.consensus.status()))
         seats.push_back({{"node", seat.node.value}, {"votes", seat.votes}, {"well", seat.is_well}});
     std::set<std::pair<uint64_t, uint16_t>> used;
-    for (const auto& [id, live] : leader.sessions) {
-        if (leader.leases.is_dormant(id) && !live.outage.was_writing) continue;
+    for (const auto& [id, live] : leader.clients.sessions) {
+        if (leader.clients.leases.is_dormant(id) && !live.outage.was_writing) continue;
         if (live.credential != 0 && !live.ending)
             used.emplace(live.credential, live.key_generation);
     }
     for (const auto& [id, generation] : used)
         keys.push_back({{"id", id}, {"generation", generation}});
-    for (const auto& [id, node] : leader.nodes) {
-        if (leader.nodes.usable(id)) online.emplace_back(id.value);
+    for (const auto& [id, node] : leader.chunkds.nodes) {
+        if (leader.chunkds.nodes.usable(id)) online.emplace_back(id.value);
     }
     for (const auto& order : record::Decommission::load_all(leader.records()))
         leaving.emplace_back(order.node.value);
     for (const auto& order : record::Maintenance::load_all(leader.records()))
         resting.emplace_back(order.node.value);
-    for (const auto& [wanted, chunks] : leader.class_moves.waiting)
+    for (const auto& [wanted, chunks] : leader.chunkds.class_moves.waiting)
         off_class.push_back({{"class", wanted.text()}, {"chunks", chunks}});
     const auto locks = leader.state.snapshot_locks(leader.state.last_now_ns());
     const Totals totals = leader.state.totals();
@@ -121,9 +121,9 @@ Json share_of(const Leader& leader) {
             {"kept_files", trash.inodes() + leader.state.snapshot_count()},
             {"locked_until_at", locks.count == 0 ? Json() : Json(date_text(locks.last_end))},
             {"chunks", totals.chunks},
-            {"class_due", leader.class_moves.due},
+            {"class_due", leader.chunkds.class_moves.due},
             {"off_class", off_class},
-            {"clients", leader.sessions.size()},
+            {"clients", leader.clients.sessions.size()},
             {"keys", keys},
             {"online", online},
             {"leaving", leaving},

@@ -326,7 +326,7 @@ void create_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
     const auto found = [=, &at](const Result<wire::MapChangeT>& made) {
         const Status founded = made ? at.here.volumes->found(made->group) : made.status();
         if (!founded.is_ok()) return done(api_error(founded));
-        at.leader.call_all();
+        at.leader.chunkds.call_all();
         done({202, volume_json(at, {*at.leader.cluster->map().find(made->group), {}, {}}, false)});
     };
     at.jobs.volumes.survey([=, &at] { at.jobs.volumes.change(request.caller, make, found); });

@@ -12,7 +12,7 @@ void show_write_fence(Office& at, const ApiRequest&, const ApiDone& done) {
     done({200,
           {{"enabled", fence.has_value()},
            {"since_at", fence ? Json(date_text(fence->since)) : Json()},
-           {"refused_writes", at.leader.refused_writes}}});
+           {"refused_writes", at.leader.clients.refused_writes}}});
 }
 
 void set_write_fence(Office& at, const ApiRequest& request, const ApiDone& done) {
@@ -20,7 +20,8 @@ void set_write_fence(Office& at, const ApiRequest& request, const ApiDone& done)
     if (enable.empty()) return done(api_error(400, "bad_request", "enable must be true or false"));
     wire::SetWriteFenceT op;
     op.enable = enable == "true";
-    if (op.enable && !record::WriteFence::exists(at.leader.records())) at.leader.refused_writes = 0;
+    if (op.enable && !record::WriteFence::exists(at.leader.records()))
+        at.leader.clients.refused_writes = 0;
     carry_out(at, op, [=, &at](const wire::MetaReplyT& reply) {
         reply.errc == 0 ? show_write_fence(at, request, done) : done(refusal(reply, "synceronly"));
     });

@@ -14,8 +14,9 @@ constexpr Nanos kSearchAgain = 5 * kSecond;
 
 ChunkLocator::Nodes ChunkLocator::settled_nodes() const {
     Nodes nodes;
-    for (const auto& [id, node] : leader_.nodes) {
-        if (leader_.nodes.usable(id) || leader_.is_removed(id)) nodes[id] = node.incarnation;
+    for (const auto& [id, node] : leader_.chunkds.nodes) {
+        if (leader_.chunkds.nodes.usable(id) || leader_.is_removed(id))
+            nodes[id] = node.incarnation;
     }
     return nodes;
 }
@@ -39,7 +40,7 @@ void ChunkLocator::tick() {
     if (start_at_ == 0) start_at_ = now + kBeat;  // for chunkds that the metadata does not know
     const Nodes nodes = settled_nodes();
     const bool has_all = std::ranges::all_of(
-        leader_.nodes, [&nodes](const auto& node) { return nodes.contains(node.first); });
+        leader_.chunkds.nodes, [&nodes](const auto& node) { return nodes.contains(node.first); });
     if (now < start_at_ + (has_all ? 0 : kOfflineNodePatience)) return;
     start_at_ = 0;
     searched_ = nodes;

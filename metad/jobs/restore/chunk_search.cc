@@ -5,9 +5,9 @@
 #include "common/base/planted_bug.h"
 #include "common/base/words.h"
 #include "common/wire/write_name.h"
+#include "metad/chunks/repair/shard_keeper.h"
 #include "metad/namespace/records/restore.h"
 #include "metad/service/old_metadata.h"
-#include "metad/service/repair/shard_keeper.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -111,8 +111,8 @@ std::string ChunkSearch::dequeue_addresses(NodeId node, size_t batch) {
 void ChunkSearch::start(std::function<void(const Outcome&)> done) {
     done_ = std::move(done);
     begin_requests(&ChunkSearch::scan);
-    for (const auto& [id, node] : leader_.nodes) {
-        if (!leader_.nodes.usable(id)) continue;
+    for (const auto& [id, node] : leader_.chunkds.nodes) {
+        if (!leader_.chunkds.nodes.usable(id)) continue;
         responding_.insert(id);
         list(id, "");
     }
@@ -173,7 +173,7 @@ bool ChunkSearch::is_missing(const ChunkRow& row) const {
 // Such a chunk counts as empty, so its members would serve zeros if its data has gone elsewhere.
 bool ChunkSearch::may_lack_uncommitted(const ChunkRow& row) const {
     return is_first_ && !row.stripe && !row.origin && row.reached.sequence == 0 && row.length > 0 &&
-           !in_place_.contains(row.id) && !leader_.leases.is_open(row.owner);
+           !in_place_.contains(row.id) && !leader_.clients.leases.is_open(row.owner);
 }
 
 // Otherwise the chunk may be intact on the nodes that are offline.
@@ -227,7 +227,7 @@ void ChunkSearch::describe_queued(NodeId node) {
 // In ascending order, so that the newest successor of a piece wins.
 void ChunkSearch::choose_sources() {
     std::vector<NodeId> nodes;
-    for (const auto& [id, node] : leader_.nodes) nodes.push_back(id);
+    for (const auto& [id, node] : leader_.chunkds.nodes) nodes.push_back(id);
     std::stable_partition(
         nodes.begin(), nodes.end(), [this](NodeId id) { return responding_.contains(id); });
     for (uint32_t i = 0; i < kSearchRowsPerTask && !found_.empty(); ++i) {
@@ -280,7 +280,7 @@ void ChunkSearch::choose_successors() {
             if (!old || old->id > last_restored_) continue;
             const bool is_gone = missing_.contains(old->origin ? old->origin : old->id);
             const bool is_in_use =
-                leader_.leases.is_open(ino) ||
+                leader_.clients.leases.is_open(ino) ||
                 generation_of(old->reached.epoch) == leader_.state.cluster().generation;
             outcome_.undecided |= is_gone && !can_decide(*old);
             if (is_gone ? !can_decide(*old) : is_in_use || !is_first_) continue;
@@ -365,7 +365,7 @@ void ChunkSearch::committed(const Link& link) {
     if (link.replaces || (row->stripe && row->stripe->id > last_restored_))
         outcome_.newer.insert(row->id);
     for (const NodeId id : row->absent) {
-        if (LiveNode* node = leader_.nodes.find(id))
+        if (LiveNode* node = leader_.chunkds.nodes.find(id))
             node->removals[row->id] = {row->epoch, node->lease_until};
     }
     if (!row->stripe) return;

@@ -12,9 +12,9 @@
 
 #include <deque>
 
+#include "metad/chunks/state/chunk_scan.h"
 #include "metad/jobs/base/job.h"
 #include "metad/jobs/restore/chunk_sources.h"
-#include "metad/service/leader/chunk_scan.h"
 
 namespace lumeofs::metad {
 

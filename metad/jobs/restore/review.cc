@@ -49,13 +49,13 @@ bool Review::needs_listings() const {
 bool Review::has_told(NodeId node) const {
     const auto listing = listings_.find(node);
     return listing != listings_.end() && listing->second.is_whole &&
-           listing->second.start == leader_.nodes.at(node).incarnation;
+           listing->second.start == leader_.chunkds.nodes.at(node).incarnation;
 }
 
 bool Review::has_found_files() const {
     return !locator_.is_busy() && walk_.stage == PieceWalk::ended && walked_for_ == newer_.size() &&
-           std::ranges::all_of(leader_.nodes, [this](const auto& node) {
-               return !leader_.nodes.usable(node.first) || has_told(node.first);
+           std::ranges::all_of(leader_.chunkds.nodes, [this](const auto& node) {
+               return !leader_.chunkds.nodes.usable(node.first) || has_told(node.first);
            });
 }
 
@@ -67,7 +67,7 @@ bool Review::is_done() const {
 
 std::vector<std::string> Review::not_asked() const {
     std::vector<std::string> names;
-    for (const auto& [id, node] : leader_.nodes) {
+    for (const auto& [id, node] : leader_.chunkds.nodes) {
         if (!has_told(id) && !leader_.is_removed(id)) names.push_back(chunkd_name(id));
     }
     return names;
@@ -106,8 +106,8 @@ void Review::look_for_unknown() {
 }
 
 void Review::ask(const NodeRow& node) {
-    if (!leader_.nodes.usable(node.id)) return;
-    const Incarnation start = leader_.nodes.at(node.id).incarnation;
+    if (!leader_.chunkds.nodes.usable(node.id)) return;
+    const Incarnation start = leader_.chunkds.nodes.at(node.id).incarnation;
     Listing& listing = listings_[node.id];
     if (listing.start != start) listing = {start};
     if (listing.is_whole || std::exchange(listing.is_asked, true)) return;

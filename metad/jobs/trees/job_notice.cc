@@ -6,7 +6,7 @@
 #include "common/base/text.h"
 #include "common/base/words.h"
 #include "metad/jobs/base/paths.h"
-#include "metad/service/leader/exports.h"
+#include "metad/leader/exports.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "common/admin/json.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 
 namespace lumeofs::metad {
 

@@ -134,7 +134,7 @@ void TreeRun::begin_walk() {
         }
     }
     walk_.emplace(leader_.state, job_, pass, [this](InodeId ino) {
-        return leader_.leases.written_by_other({}, ino) ||
+        return leader_.clients.leases.written_by_other({}, ino) ||
                parts_.sessions.directories().is_covered({}, ino);
     });
     walk();
@@ -157,7 +157,7 @@ bool TreeRun::read_ahead(size_t steps_wanted) {
             return false;
         for (const TreeWalk::Entry& entry : page.entries) {
             if (job_.snapshot == 0 && entry.is_directory &&
-                leader_.leases.written_by_other({}, entry.ino))
+                leader_.clients.leases.written_by_other({}, entry.ino))
                 directories.revoke_covers({}, {entry.ino}, [] {});
         }
         failure_ = walk_->add_page(page);
@@ -179,8 +179,8 @@ void TreeRun::walk() {
     batch.job = id_;
     // A mutation recalls the leases of its files one after the other, so start them all at once.
     for (const auto& step : batch.steps) {
-        if (const InodeId ino{step->ino}; ino && !leader_.leases.grantable({}, ino))
-            leader_.leases.claim({}, ino, Claim::change, leader_.loop.now(), [] {});
+        if (const InodeId ino{step->ino}; ino && !leader_.clients.leases.grantable({}, ino))
+            leader_.clients.leases.claim({}, ino, Claim::change, leader_.loop.now(), [] {});
     }
     propose(std::move(batch), [this](const wire::MetaReplyT& reply, const Status& status) {
         const Status outcomes = walk_->applied(reply);

@@ -142,7 +142,7 @@ Result<uint32_t> VolumeDesk::next_group(const VolumeMap& map) const {
     last = std::max(last, local_.last_group());
     std::vector<uint32_t> told;
     size_t silent = 0;
-    for (const auto& [id, node] : leader_.nodes) {
+    for (const auto& [id, node] : leader_.chunkds.nodes) {
         if (leader_.is_removed(id)) continue;
         const bool has_beaten = node.total_bytes != 0;
         has_beaten ? told.push_back(node.last_volume) : void(++silent);

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 #include "common/admin/json.h"
+#include "metad/leader/volume_map.h"
 #include "metad/placement/hosts.h"
-#include "metad/service/leader/volume_map.h"
 
 namespace lumeofs::metad {
 

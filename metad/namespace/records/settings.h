@@ -28,7 +28,7 @@ struct Setting {
     RecordChange erase() const { return save().as_erasure(); }
 };
 
-// Each group has its own (metad/service/leader/lease_lengths.h).
+// Each group has its own (metad/leader/lease_lengths.h).
 struct LongestNodeLease {
     static constexpr std::string_view kKey = "longest_node_lease_ns";
 

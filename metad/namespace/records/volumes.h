@@ -17,7 +17,7 @@
 
 namespace lumeofs::metad::record {
 
-// One change of the map (metad/service/leader/volume_map.h).
+// One change of the map (metad/leader/volume_map.h).
 struct MapVersion {
     uint64_t version = 0;
     wire::MapChangeT change = {};

@@ -37,7 +37,7 @@ struct ClusterStop {
     static RecordChange erase() { return save().as_erasure(); }
 };
 
-// The session holds nothing, and gets no write lease (metad/service/sessions/stop_confirmations.h).
+// The session holds nothing, and gets no write lease (metad/sessions/stop_confirmations.h).
 struct StopConfirmation {
     SessionId session = {};
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // LastChange: the session that changed an inode last (Feature::last_changes). The checks in
-// metad/service/sessions/conflicts.h use it, because timestamps can be equal or go back.
+// metad/sessions/conflicts.h use it, because timestamps can be equal or go back.
 //
 // It is stored in 62 bits: from the lowest, 23 for `versions`, 6 for the session's generation and
 // 33 for its counter. A value that does not fit makes a session's own changes count as foreign.

@@ -76,7 +76,7 @@ struct NodeRow {
     Incarnation incarnation;
     uint64_t attempt = 0;  // of the start that got this incarnation
     std::string release;
-    std::string disk_logs;  // metad/service/leader/disk_logs.h
+    std::string disk_logs;  // metad/chunks/state/disk_logs.h
     // Equal for the chunkds of one host. Derived, and set only in the list of all nodes.
     std::string host = {};
 };

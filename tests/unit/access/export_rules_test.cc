@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Export rules hold under every leader (X1), whether they come from files or from commands.
-#include "metad/service/leader/export_rules.h"
+#include "metad/leader/export_rules.h"
 
 #include <sys/stat.h>
 

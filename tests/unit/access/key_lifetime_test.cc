@@ -3,7 +3,7 @@
 #include "common/auth/certificate.h"
 #include "metad/namespace/records/cluster.h"
 #include "metad/service/metad_service.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/sessions/session_service.h"
 #include "tests/unit/access/fixture.h"
 
 namespace lumeofs::client_test {

@@ -2,7 +2,7 @@
 // What one holder of a key can do to all others: to their time, addresses, and the leader's memory.
 #include "metad/server.h"
 #include "metad/service/metad_service.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/sessions/session_service.h"
 #include "tests/unit/access/fixture.h"
 
 namespace lumeofs::client_test {

@@ -7,7 +7,7 @@
 #include "common/wire/method.h"
 #include "common/wire/write_name.h"
 #include "metad/namespace/state_machine.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 #include "metad/service/metad_service.h"
 #include "tests/support/world/cluster.h"
 
@@ -146,7 +146,7 @@ Cluster::Cluster(std::unique_ptr<sim::Cluster> servers, uint64_t seed)
         metad::Leader* leader = server == nullptr ? nullptr : server->service().leader();
         if (leader == nullptr) return false;
         for (size_t i = 0; i < servers_->chunkds(); ++i) {
-            if (!leader->nodes.heard(NodeId{chunkd_id(i)})) return false;
+            if (!leader->chunkds.nodes.heard(NodeId{chunkd_id(i)})) return false;
         }
         return true;
     }));
@@ -286,16 +286,18 @@ bool Cluster::lives(uint64_t session) {
     return row && row->state == metad::SessionState::live;
 }
 
-bool Cluster::is_open(InodeId ino) { return leading().service().leader()->leases.is_open(ino); }
+bool Cluster::is_open(InodeId ino) {
+    return leading().service().leader()->clients.leases.is_open(ino);
+}
 
 bool Cluster::has_lease(uint64_t session, InodeId ino) {
-    return leading().service().leader()->leases.held(SessionId{session}, ino) ==
+    return leading().service().leader()->clients.leases.held(SessionId{session}, ino) ==
            metad::Lease::write;
 }
 
 void Cluster::forget_lease(uint64_t session, InodeId ino) {
     metad::Leader& leader = *leading().service().leader();
-    leader.leases.give_back(SessionId{session}, ino, leader.loop.now());
+    leader.clients.leases.give_back(SessionId{session}, ino, leader.loop.now());
 }
 
 // --- clients ------------------------------------------------------------------------------------

@@ -7,7 +7,7 @@ namespace {
 
 TEST_CASE("connections move to a rotated key one at a time, and survive its retirement") {
     Site site(1, 4, 0, true);
-    const auto& nodes = site.leading().service().leader()->nodes;
+    const auto& nodes = site.leading().service().leader()->chunkds.nodes;
     const auto renewed = [&] {
         std::set<std::shared_ptr<RpcPeer>> peers;
         for (const auto& [id, node] : nodes) {

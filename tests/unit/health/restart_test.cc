@@ -36,7 +36,8 @@ TEST_CASE("a restarted chunkd keeps its chunks, although writes reach it before 
         site.run_for(8 * kSecond);
         site.start_chunkd(chunkd);
         const NodeId id{Site::chunkd_id(chunkd)};
-        REQUIRE(site.run_until([&] { return site.leading().service().leader()->nodes.heard(id); }));
+        REQUIRE(site.run_until(
+            [&] { return site.leading().service().leader()->chunkds.nodes.heard(id); }));
         std::ranges::for_each(late, rewrite);
         REQUIRE(site.eventually([&] { return site.status()["stable"].flag(); }));
         REQUIRE((replicas(site) == before));

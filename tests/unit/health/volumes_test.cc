@@ -206,12 +206,12 @@ TEST_CASE("volumes on different metads share a chunkd's repair budget") {
         const metad::Pace::Copy copy{NodeId{11}, NodeId{12}};
         uint64_t most = 0;
         for (metad::Leader* leader : leaders) {
-            while (leader->pace.allows(copy, leader->loop.now()))
-                leader->pace.begin(ChunkId{++most}, copy, leader->loop.now());
+            while (leader->chunkds.pace.allows(copy, leader->loop.now()))
+                leader->chunkds.pace.begin(ChunkId{++most}, copy, leader->loop.now());
         }
         for (metad::Leader* leader : leaders) {
-            while (!leader->pace.under_way().empty())
-                leader->pace.give_up(leader->pace.under_way().begin()->first);
+            while (!leader->chunkds.pace.under_way().empty())
+                leader->chunkds.pace.give_up(leader->chunkds.pace.under_way().begin()->first);
         }
         return most;
     };

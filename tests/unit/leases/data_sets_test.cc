@@ -4,7 +4,7 @@
 
 #include "client/state_transfer.h"
 #include "common/base/planted_bug.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 #include "metad/service/metad_service.h"
 #include "tests/support/world/cluster.h"
 #include "tests/unit/client/namer.h"
@@ -68,7 +68,7 @@ struct SmallFiles {
         return cluster.traffic.to_metads() - before;
     }
     size_t open_at_leader() {
-        return cluster.leading().service().leader()->leases.inodes_of(
+        return cluster.leading().service().leader()->clients.leases.inodes_of(
             SessionId{reader.vfs->status().session});
     }
 

@@ -2,7 +2,7 @@
 // The tables and the budget behind the caches.
 #include "client/inode/page_versions.h"
 #include "common/base/thin_out.h"
-#include "metad/service/leader/lease_table.h"
+#include "metad/sessions/state/lease_table.h"
 #include "tests/unit/client/fixture.h"
 
 namespace lumeofs::client_test {

@@ -3,7 +3,7 @@
 #include <cstdlib>
 
 #include "common/base/planted_bug.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 #include "metad/service/metad_service.h"
 #include "tests/support/world/cluster.h"
 #include "tests/unit/client/fixture.h"
@@ -40,7 +40,7 @@ struct Hosts {
         REQUIRE(
             host.status([&](auto done) { host.vfs->unlink({}, kRootInode, "f", done); }).is_ok());
     }
-    metad::LeaseTable& table() { return cluster.leading().service().leader()->leases; }
+    metad::LeaseTable& table() { return cluster.leading().service().leader()->clients.leases; }
 
     Cluster cluster;
     TestClient a{cluster, 1}, b{cluster, 2}, c{cluster, 3};

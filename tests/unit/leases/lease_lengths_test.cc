@@ -69,7 +69,7 @@ TEST_CASE_FIXTURE(SlowElections, "lease lengths: a chunkd's long lease outlasts 
         cluster.network.block(chunkd.id, cluster.servers().metad(i).id);
     restart_metads();
     const Nanos elected = cluster.now();
-    const metad::NodeRegistry& nodes = cluster.leading().service().leader()->nodes;
+    const metad::NodeRegistry& nodes = cluster.leading().service().leader()->chunkds.nodes;
     REQUIRE(cluster.run_until([&] { return !chunkd.chunkd->serving(); }));
     REQUIRE(cluster.now() - elected > kNodeLease);
     CHECK(nodes.may_serve(NodeId{Cluster::chunkd_id(0)}));

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Requests for cold and warm names, and the read leases that they leave at the leader.
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 #include "metad/service/metad_service.h"
 #include "tests/support/world/cluster.h"
 #include "tests/unit/client/namer.h"
@@ -27,7 +27,7 @@ struct ColdNames {
         }
     }
     void settle() { c.run_for(7 * kSecond); }  // until no directory is private
-    metad::ReadLeases& leases() { return c.leading().service().leader()->readers; }
+    metad::ReadLeases& leases() { return c.leading().service().leader()->clients.readers; }
     bool is_leased(const Namer& mount, InodeId ino) {
         return leases().has(SessionId{mount.vfs->status().session}, ino);
     }

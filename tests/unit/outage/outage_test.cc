@@ -2,7 +2,7 @@
 // Long outages of a living client, and renames of files whose writer has disappeared.
 #include "metad/server.h"
 #include "metad/service/metad_service.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/sessions/session_service.h"
 #include "tests/unit/outage/fixture.h"
 
 namespace lumeofs::client_test {
@@ -161,7 +161,8 @@ TEST_CASE_FIXTURE(Outage,
     cluster.run_for(10 * kSecond);
     CHECK(cluster.committed(scratch.attr.ino).size == 100);
     restart_leader();
-    CHECK_FALSE(cluster.leading().service().leader()->sessions.contains(SessionId{session}));
+    CHECK_FALSE(
+        cluster.leading().service().leader()->clients.sessions.contains(SessionId{session}));
     CHECK(cluster.lives(session));
 }
 
@@ -210,12 +211,13 @@ TEST_CASE_FIXTURE(Outage,
     metad::MetadService& service = cluster.leading().service();
     metad::Leader& leader = *service.leader();
     REQUIRE(cluster.has_lease(session, dir));
-    metad::LiveSession& reader = leader.sessions.at(SessionId{other.vfs->status().session});
+    metad::LiveSession& reader = leader.clients.sessions.at(SessionId{other.vfs->status().session});
     wire::OpenRecordT& record = reader.declared.emplace_back();
     record.ino = dir.value;
     record.lent = true;
     service.leadership()->sessions.directories().declare_cached(reader);
-    CHECK(cluster.run_until([&] { return !leader.readers.has(reader.id, dir); }, 3 * kSecond));
+    CHECK(cluster.run_until([&] { return !leader.clients.readers.has(reader.id, dir); },
+                            3 * kSecond));
 }
 
 TEST_CASE_FIXTURE(Outage, "a mount of release 0.2.0 gets no directory lease in format 3") {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // I42: the replica of a former member is kept while it may be the last one, and no longer.
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 #include "metad/service/metad_service.h"
 #include "tests/unit/restore/restored_cluster.h"
 #include "tests/unit/tier.h"

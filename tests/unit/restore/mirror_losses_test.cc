@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // A secondary site copies lost data again, and does not take over while it lacks any.
 #include "common/admin/router.h"
-#include "metad/service/leader/leader.h"
+#include "metad/chunks/repair/shard_keeper.h"
+#include "metad/service/leader.h"
 #include "metad/service/metad_service.h"
-#include "metad/service/repair/shard_keeper.h"
 #include "tests/unit/restore/site_pair.h"
 
 namespace lumeofs::client_test {

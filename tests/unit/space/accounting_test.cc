@@ -5,10 +5,10 @@
 #include <cstdlib>
 
 #include "common/base/planted_bug.h"
+#include "metad/chunks/state/cluster_space.h"
 #include "metad/namespace/records/nodes.h"
 #include "metad/namespace/records/upkeep.h"
-#include "metad/service/leader/cluster_space.h"
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 #include "metad/service/metad_service.h"
 #include "tests/support/world/cluster.h"
 #include "tests/unit/client/namer.h"
@@ -30,7 +30,7 @@ struct SmallCluster {
     void leave(const std::vector<uint64_t>& mebibytes) {
         cluster.run_for(3 * kSecond);
         for (size_t i = 0; i < mebibytes.size(); ++i) {
-            const metad::LiveNode& node = leader().nodes.at(NodeId{Cluster::chunkd_id(i)});
+            const metad::LiveNode& node = leader().chunkds.nodes.at(NodeId{Cluster::chunkd_id(i)});
             cluster.servers().chunkd(i).disk->set_capacity(node.total_bytes - node.free_bytes +
                                                            mebibytes[i] * kMiB);
         }
@@ -288,11 +288,11 @@ TEST_CASE_FIXTURE(SmallCluster, "a reset connection alone frees no unlinked file
     const SessionId session = leader().state.holders_of(file.attr.ino).at(0);
     holder->cut_off();
     cluster.run_for(kSecond);
-    REQUIRE(leader().sessions.at(session).outage.hung_up);
+    REQUIRE(leader().clients.sessions.at(session).outage.hung_up);
     const auto neighbour = mount_at("/other");
     cluster.run_for(45 * kSecond);
     REQUIRE(leader().state.inode(file.attr.ino));
-    CHECK(!metad::awaits_freed_space(leader()));
+    CHECK(!metad::awaits_freed_space(leader().chunkds));
     const auto late_namesake = mount_at("/mnt");
     leave({10, 10, 10});
     cluster.run_for(10 * kSecond);
@@ -375,7 +375,7 @@ TEST_CASE_FIXTURE(MissingClient, "a missing client keeps its open files, not its
     }
     CHECK(!exists(cached));
     REQUIRE(exists(open));
-    CHECK(!metad::awaits_freed_space(leader()));
+    CHECK(!metad::awaits_freed_space(leader().chunkds));
     holder->join_again();
     CHECK(*holder->read(handle, 0, 100'000) == data);
     CHECK(holder->close(handle).is_ok());

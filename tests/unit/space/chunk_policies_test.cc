@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The policy of a shared chunk, and the index that leads to its files (I34).
-#include "metad/service/repair/chunk_policies.h"
+#include "metad/chunks/repair/chunk_policies.h"
 #include "common/base/inode_flags.h"
 
 #include "metad/namespace/records/cluster.h"

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Placement by storage class and the leader's background moves, in a whole cluster.
 #include "client/remote/data_clone.h"
+#include "metad/chunks/repair/balancer.h"
+#include "metad/chunks/repair/replica_growth.h"
+#include "metad/chunks/repair/spreader.h"
 #include "metad/namespace/records/upkeep.h"
 #include "metad/replica.h"
-#include "metad/service/repair/balancer.h"
-#include "metad/service/repair/replica_growth.h"
-#include "metad/service/repair/spreader.h"
 #include "tests/support/world/space_bound.h"
 #include "tests/unit/client/fixture.h"
 
@@ -109,11 +109,11 @@ TEST_CASE("classes: new chunks, spares and repaired replicas start on their clas
     c.await("sss");
     REQUIRE(c.soon([&] { return c.state().due_counts().empty(); }));
     c.run_for(70 * kSecond);  // the former members delete their replicas
-    const uint64_t moved = c.leader_memory().class_moves.moved_bytes;
+    const uint64_t moved = c.leader_memory().chunkds.class_moves.moved_bytes;
     c.kill_chunkd(0);
     c.await("sss");
     c.check_settled();
-    CHECK(c.leader_memory().class_moves.moved_bytes == moved);
+    CHECK(c.leader_memory().chunkds.class_moves.moved_bytes == moved);
 }
 
 TEST_CASE("classes: a changed policy moves shared chunks, also across an election") {
@@ -126,7 +126,7 @@ TEST_CASE("classes: a changed policy moves shared chunks, also across an electio
     }
     const uint64_t before = live_bytes(c.servers(), c.state());
     c.set_policy("replica:3@ssd");
-    REQUIRE(c.soon([&] { return c.leader_memory().class_moves.due > 0; }));
+    REQUIRE(c.soon([&] { return c.leader_memory().chunkds.class_moves.due > 0; }));
     SUBCASE("one leader") {}
     SUBCASE("two leaders") { c.change_leader(); }
     CHECK(c.soon([&] {
@@ -147,9 +147,9 @@ TEST_CASE("classes: moves keep to the repair budget") {
     c.await("sss");
     CHECK(c.now() - start > 8 * kSecond);
     c.check_settled();
-    CHECK(c.leader_memory().class_moves.moved_bytes == 30u << 20);
+    CHECK(c.leader_memory().chunkds.class_moves.moved_bytes == 30u << 20);
     c.run_for(kSecond);
-    CHECK(c.leader_memory().class_moves.moved == 0);
+    CHECK(c.leader_memory().chunkds.class_moves.moved == 0);
 }
 
 TEST_CASE("classes: moves show in the status at once, and are events only if they last") {
@@ -224,8 +224,8 @@ TEST_CASE("classes: redundancy comes first, and the data returns") {
         c.await("hss");
         recover = [&] { c.start_chunkd(0); };
     }
-    REQUIRE(c.soon([&] { return c.leader_memory().class_moves.waiting.contains(kSsd); }));
-    CHECK(c.leader_memory().class_moves.due == 0);
+    REQUIRE(c.soon([&] { return c.leader_memory().chunkds.class_moves.waiting.contains(kSsd); }));
+    CHECK(c.leader_memory().chunkds.class_moves.due == 0);
     recover();
     c.await("sss");
     c.check_settled();
@@ -294,11 +294,12 @@ TEST_CASE("classes: a displaced chunk returns although its report is lost") {
     }
     SUBCASE("the leader crashes when the report arrives") {
         const Nanos displaced_at = c.now();
-        const metad::LiveNode& node = c.leader_memory().nodes.at(NodeId{Cluster::chunkd_id(0)});
+        const metad::LiveNode& node =
+            c.leader_memory().chunkds.nodes.at(NodeId{Cluster::chunkd_id(0)});
         REQUIRE(c.run_until([&] { return node.last_beat > displaced_at; }));
         c.change_leader();
     }
-    CHECK(c.soon([&] { return c.leader_memory().class_moves.waiting.contains(kSsd); }));
+    CHECK(c.soon([&] { return c.leader_memory().chunkds.class_moves.waiting.contains(kSsd); }));
     c.limit_flash(0);
     c.await("sss");
     c.check_settled();
@@ -311,7 +312,7 @@ TEST_CASE("classes: chunks on servers with only their class are not reported as 
     c.run_for(20 * kSecond);
     const InodeId ino = c.add_file();
     c.set_policy("replica:3@hdd");
-    const metad::ClassMoves& moves = c.leader_memory().class_moves;
+    const metad::ClassMoves& moves = c.leader_memory().chunkds.class_moves;
     CHECK(!c.run_until([&] { return moves.due > 0; }, 10 * kSecond));
     CHECK(c.state().chunk_at(ino, 0)->storage_class == kHdd);
     c.check_settled();
@@ -399,13 +400,13 @@ struct ThreeZones : Tiers {
     }
     // Both start a job as a new leader does.
     uint64_t rows_of_zone_check() {
-        metad::Spreader spreader(leader_memory());
+        metad::Spreader spreader(leader_memory().chunkds);
         const auto move = [](const metad::ChunkRow&, NodeId, NodeId) { return true; };
         return rows_of([&] { spreader.step(move, true); });
     }
     uint64_t rows_of_replica_pass() {
         const metad::ChunkPolicies policies(state());
-        metad::ReplicaGrowth growth(leader_memory(), policies);
+        metad::ReplicaGrowth growth(leader_memory().chunkds, policies);
         const uint64_t rows = rows_of([&] { growth.go_on(); });
         run_for(kSecond);  // for its proposal
         return rows;
@@ -472,13 +473,13 @@ TEST_CASE_FIXTURE(ThreeZones,
     leader_memory().settings.counted_chunks_max = 0;
     const auto report = [&](const std::vector<uint64_t>& gib) {
         for (size_t i = 0; i < gib.size(); ++i) {
-            metad::LiveNode& node = leader_memory().nodes.at(NodeId{chunkd_id(i)});
+            metad::LiveNode& node = leader_memory().chunkds.nodes.at(NodeId{chunkd_id(i)});
             node.used_bytes = gib[i] << 30;
             node.total_bytes = uint64_t{100} << 30;
         }
     };
     const auto reads = [&](const std::vector<uint64_t>& first, const std::vector<uint64_t>& then) {
-        metad::Balancer balancer(leader_memory());
+        metad::Balancer balancer(leader_memory().chunkds);
         report(first);
         balancer.next_page(true);
         report(then);
@@ -527,7 +528,7 @@ TEST_CASE("background work: a large volume is rebalanced by the servers' totals"
     c.run_for(5 * kMinute);
     CHECK(c.admin({"GET", "/rebalance/status"}).json["state"].text() == "done");
     CHECK(moved() >= 43);
-    CHECK(c.leader_memory().pace.tally({metad::Purpose::rebalance}).done <= 47);
+    CHECK(c.leader_memory().chunkds.pace.tally({metad::Purpose::rebalance}).done <= 47);
     c.check_settled();
 }
 

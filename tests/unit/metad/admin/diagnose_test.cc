@@ -4,7 +4,7 @@
 #include <doctest/doctest.h>
 
 #include "common/base/words.h"
-#include "metad/service/repair/planner.h"
+#include "metad/chunks/repair/planner.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // ChunkScan: pages, passes and ranges over a real chunk table.
-#include "metad/service/leader/chunk_scan.h"
+#include "metad/chunks/state/chunk_scan.h"
 
 #include "tests/unit/metad/namespace/fixture.h"
 

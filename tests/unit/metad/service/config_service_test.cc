@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A primary has lost members: these go on.
-#include "metad/service/chunks/config_service.h"
+#include "metad/chunks/configs/config_service.h"
 
 #include <optional>
 
@@ -50,9 +50,9 @@ struct Fixture : LeaderFixture {
         run();
         return row().members;
     }
-    void beat(NodeId id) { leader->nodes.at(id).last_beat = loop.now(); }
+    void beat(NodeId id) { leader->chunkds.nodes.at(id).last_beat = loop.now(); }
 
-    ConfigService configs{*leader};
+    ConfigService configs{leader->chunkds};
     std::optional<Errc> told;  // ok: the configuration stands, and there is no room
     uint64_t ino = 0;
     NodeId primary;
@@ -68,7 +68,7 @@ TEST_CASE(
     Fixture t;
     for (NodeId node : {t.primary, t.others[0], t.others[1]}) t.beat(node);
     CHECK(t.report({t.primary}, Errc::gap) == Nodes{t.others[0], t.others[1], t.primary});
-    CHECK(t.leader->nodes.at(t.others[0]).orders_of(wire::OrderKind::adopt) == 1);
+    CHECK(t.leader->chunkds.nodes.at(t.others[0]).orders_of(wire::OrderKind::adopt) == 1);
 }
 
 TEST_CASE("a copy that ends later is waited for while its node is away") {
@@ -104,7 +104,7 @@ TEST_CASE(
     Fixture t;
     t.loop.run_for(2500 * kMillisecond);  // both died at once; their leases run
     t.beat(t.primary);
-    REQUIRE(t.leader->nodes.usable(t.others[0]));
+    REQUIRE(t.leader->chunkds.nodes.usable(t.others[0]));
     CHECK(t.report(t.others, Errc::disconnected) == Nodes{t.primary, t.others[0], t.others[1]});
     t.beat(t.others[0]);
     CHECK(t.report(t.others, Errc::disconnected) == Nodes{t.primary, t.others[0], t.others[1]});
@@ -129,12 +129,12 @@ TEST_CASE("who is cut off from one after the other hands over, and is taken out 
     t.set_members({t.others[0], t.primary, t.others[1]});
     all_beat();
     CHECK(t.report({t.primary}, Errc::disconnected) == t.others);
-    for (const Candidate& one : t.leader->candidates()) {
+    for (const Candidate& one : t.leader->chunkds.candidates()) {
         CHECK(one.usable == (one.node != t.primary));
     }
     t.loop.run_for(20 * kSecond);
     all_beat();
-    CHECK(t.leader->complaints.about(t.primary, t.loop.now()) == 0);
+    CHECK(t.leader->chunkds.complaints.about(t.primary, t.loop.now()) == 0);
 }
 
 TEST_CASE(
@@ -144,17 +144,17 @@ TEST_CASE(
     t.revive(14);
     for (uint64_t left : {11, 12}) {
         for (uint64_t right : {13, 14}) {
-            t.leader->complaints.note(NodeId{left}, NodeId{right}, t.loop.now());
+            t.leader->chunkds.complaints.note(NodeId{left}, NodeId{right}, t.loop.now());
         }
     }
-    for (const Candidate& one : t.leader->candidates()) CHECK(one.usable);
+    for (const Candidate& one : t.leader->chunkds.candidates()) CHECK(one.usable);
 }
 
 TEST_CASE("a chunkd whose last disk has failed is not one without room") {
     Fixture t;
-    LiveNode& node = t.leader->nodes.at(t.primary);
+    LiveNode& node = t.leader->chunkds.nodes.at(t.primary);
     node.total_bytes = node.free_bytes = 0;
-    for (const Candidate& one : t.leader->candidates()) {
+    for (const Candidate& one : t.leader->chunkds.candidates()) {
         CHECK(one.usable == (one.node != t.primary));
     }
 }
@@ -165,7 +165,7 @@ TEST_CASE(
     t.register_node(14);
     t.revive(14);
     for (NodeId node : {t.primary, t.others[0], t.others[1], NodeId{14}}) t.beat(node);
-    t.leader->complaints.note(t.primary, NodeId{14}, t.loop.now());
+    t.leader->chunkds.complaints.note(t.primary, NodeId{14}, t.loop.now());
     t.kill(t.others[0].value);  // nobody has noticed yet
     CHECK(t.report({t.others[1]}, Errc::disconnected) ==
           Nodes{t.others[1], t.others[0], t.primary});
@@ -180,7 +180,7 @@ TEST_CASE("a copy too many is kept until all members have shown that they have l
     t.set_joiner(NodeId{14});
     t.set_members({t.primary, t.others[0], NodeId{14}});
     REQUIRE(t.row().absent == Nodes{surplus});
-    LiveNode& back = t.leader->nodes.at(surplus);
+    LiveNode& back = t.leader->chunkds.nodes.at(surplus);
     const uint64_t chunk = t.row().id.value, epoch = t.row().epoch.value;
     const auto acknowledge = [&] {
         back.removals[ChunkId{chunk}] = {t.row().epoch, 0};
@@ -192,15 +192,15 @@ TEST_CASE("a copy too many is kept until all members have shown that they have l
         t.run();
         return t.row().absent.size();
     };
-    t.leader->nodes.at(t.primary).here_since = t.loop.now();  // all were started just now
+    t.leader->chunkds.nodes.at(t.primary).here_since = t.loop.now();  // all were started just now
     acknowledge();
     CHECK(later(kSecond) == 1);
-    t.leader->nodes.at(t.primary).lost = {chunk};
+    t.leader->chunkds.nodes.at(t.primary).lost = {chunk};
     CHECK(later(300 * kSecond) == 1);  // it may be the last one
-    t.leader->nodes.at(t.primary).lost = {};
-    t.leader->nodes.at(t.primary).names_all_lost = false;
+    t.leader->chunkds.nodes.at(t.primary).lost = {};
+    t.leader->chunkds.nodes.at(t.primary).names_all_lost = false;
     CHECK(later(300 * kSecond) == 1);
-    t.leader->nodes.at(t.primary).names_all_lost = true;
+    t.leader->chunkds.nodes.at(t.primary).names_all_lost = true;
     later(kSecond);
     CHECK(later(70 * kSecond) == 0);
 }
@@ -264,9 +264,9 @@ TEST_CASE("nobody is told that there is no room while a dead member may have som
     Fixture t;
     t.kill(t.others[1].value);
     SUBCASE("it died") {}
-    SUBCASE("it was stopped") { t.leader->nodes.at(t.others[1]).goodbye = true; }
+    SUBCASE("it was stopped") { t.leader->chunkds.nodes.at(t.others[1]).goodbye = true; }
     SUBCASE("it had none") {
-        t.leader->nodes.at(t.others[1]).full = true;
+        t.leader->chunkds.nodes.at(t.others[1]).full = true;
         t.report({t.primary}, Errc::nospc);
         CHECK(t.told == Errc::ok);
         return;
@@ -299,7 +299,7 @@ TEST_CASE("who reports a chunk that nobody can lead is answered in time, and not
 TEST_CASE("where too few would be left another copy is filled first, on a node with room") {
     Fixture t;
     t.set_members({t.primary, t.others[0]});
-    t.leader->nodes.at(t.others[1]).removals.clear();
+    t.leader->chunkds.nodes.at(t.others[1]).removals.clear();
     SUBCASE("there is one") {
         CHECK(t.report({t.primary}, Errc::nospc).size() == 2);
         CHECK(t.row().joiner == t.others[1]);
@@ -307,7 +307,7 @@ TEST_CASE("where too few would be left another copy is filled first, on a node w
         CHECK(t.row().joiner == t.others[1]);
     }
     SUBCASE("there is none") {
-        t.leader->nodes.at(t.others[1]).free_bytes = kChunkSize - 1;
+        t.leader->chunkds.nodes.at(t.others[1]).free_bytes = kChunkSize - 1;
         CHECK(t.report({t.primary}, Errc::nospc).size() == 2);
         CHECK(!t.row().joiner);
     }
@@ -321,7 +321,7 @@ TEST_CASE("a new leader tells a node of a removal whose replica was written off 
     op.changes[0]->written_off = {t.others[1].value};
     REQUIRE(t.fs.command(op).changes == 1);
     REQUIRE(t.row().absent.empty());
-    LiveNode& node = t.leader->nodes.at(t.others[1]);
+    LiveNode& node = t.leader->chunkds.nodes.at(t.others[1]);
     node.absent_known = false;
     t.configs.read_absent(&node);
     CHECK(node.removals.contains(t.row().id));
@@ -330,7 +330,7 @@ TEST_CASE("a new leader tells a node of a removal whose replica was written off 
 TEST_CASE("a member that a new leader has not heard yet goes on before a dead one") {
     Fixture t;
     t.kill(t.primary.value);
-    t.leader->nodes.at(t.others[1]).last_beat = 0;
+    t.leader->chunkds.nodes.at(t.others[1]).last_beat = 0;
     const auto change = t.configs.promotion(t.row());
     REQUIRE(change);
     CHECK(change->members == std::vector{t.others[0].value, t.others[1].value});

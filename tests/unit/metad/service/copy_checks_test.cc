@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copies that a node should have and did not report: the chunk's primary is told to ask.
-#include "metad/service/chunks/copy_checks.h"
+#include "metad/chunks/configs/copy_checks.h"
 
 #include <algorithm>
 
-#include "metad/service/chunks/config_service.h"
+#include "metad/chunks/configs/config_service.h"
 #include "tests/unit/metad/service/leader_fixture.h"
 
 namespace lumeofs::metad {
@@ -41,7 +41,7 @@ struct CheckedCopies : LeaderFixture {
     // Chunks that the primaries were ordered to check.
     std::set<ChunkId> ordered() {
         std::set<ChunkId> chunks;
-        for (const auto& [id, node] : leader->nodes) {
+        for (const auto& [id, node] : leader->chunkds.nodes) {
             for (const auto& [number, order] : node.orders) {
                 REQUIRE(order.kind == wire::OrderKind::check_copies);
                 chunks.insert(ChunkId{order.grant->chunk});
@@ -51,10 +51,10 @@ struct CheckedCopies : LeaderFixture {
         return chunks;
     }
     std::vector<ChunkRow> rows;  // by rising number
-    ConfigService configs{*leader,
+    ConfigService configs{leader->chunkds,
                           [this](const ChunkRow& row) { return checks.awaits_check(row); },
                           [this](ChunkId chunk, NodeId primary) { checks.doubt(chunk, primary); }};
-    CopyChecks checks{*leader, configs};
+    CopyChecks checks{leader->chunkds, configs};
     int files = 0;
 };
 
@@ -102,18 +102,20 @@ TEST_CASE("a former member keeps its replica until those of the members are chec
         return row().absent.size();
     };
     CHECK(kept_later() == 1);
-    for (const NodeId member : row().members) t.leader->nodes.at(member).holdings_reported = true;
+    for (const NodeId member : row().members)
+        t.leader->chunkds.nodes.at(member).holdings_reported = true;
     t.report(14, {});
     CHECK(kept_later() == 1);
     REQUIRE(t.ordered() == Chunks{row().id});
-    t.checks.done(NodeId{11}, row().id, t.leader->nodes.at(NodeId{11}).orders.begin()->first);
+    t.checks.done(
+        NodeId{11}, row().id, t.leader->chunkds.nodes.at(NodeId{11}).orders.begin()->first);
     CHECK(kept_later() == 0);
 }
 
 TEST_CASE("the check of one chunk replaces the reports of its members for a moment") {
     CheckedCopies t;
     ChunkRow row = t.rows[0];
-    LiveNode& primary = t.leader->nodes.at(row.members[0]);
+    LiveNode& primary = t.leader->chunkds.nodes.at(row.members[0]);
     t.checks.check_now(row);
     REQUIRE(t.ordered() == Chunks{row.id});
     CHECK(t.checks.awaits_check(row));
@@ -130,9 +132,10 @@ TEST_CASE("the check of one chunk replaces the reports of its members for a mome
 
 TEST_CASE("a new primary checks a chunk that the old one may have found lost") {
     CheckedCopies t;
-    for (uint64_t id : {11, 12, 13}) t.leader->nodes.at(NodeId{id}).holdings_reported = true;
+    for (uint64_t id : {11, 12, 13})
+        t.leader->chunkds.nodes.at(NodeId{id}).holdings_reported = true;
     const ChunkRow old = t.rows[0];
-    LiveNode& primary = t.leader->nodes.at(old.members[0]);
+    LiveNode& primary = t.leader->chunkds.nodes.at(old.members[0]);
     Chunks expected{old.id};
     SUBCASE("named") { primary.lost = {old.id.value}; }
     SUBCASE("suspected") { primary.suspected_chunks = 1; }
@@ -148,7 +151,8 @@ TEST_CASE("a new primary checks a chunk that the old one may have found lost") {
 TEST_CASE("losses may be found while no member is known to have its replica") {
     CheckedCopies t;
     CHECK(t.checks.may_find_losses());
-    for (uint64_t id : {11, 12, 13}) t.leader->nodes.at(NodeId{id}).holdings_reported = true;
+    for (uint64_t id : {11, 12, 13})
+        t.leader->chunkds.nodes.at(NodeId{id}).holdings_reported = true;
     t.report(11, {});
     t.report(12, {});
     CHECK(!t.checks.may_find_losses());
@@ -157,7 +161,7 @@ TEST_CASE("losses may be found while no member is known to have its replica") {
         wire::ChunkDigestT empty;
         empty.node = 13;
         empty.end = UINT64_MAX;
-        compare_holdings(*t.leader, empty, [](const auto& reply) { CHECK(reply.differs); });
+        compare_holdings(t.leader->chunkds, empty, [](const auto& reply) { CHECK(reply.differs); });
     }
     CHECK(t.checks.may_find_losses());
 }
@@ -177,7 +181,7 @@ TEST_CASE("a check stays until a primary has done it, or the node is no member a
     CheckedCopies t;
     const ChunkRow& row = t.rows[0];
     t.report(row.members[2].value, {1, 2});
-    LiveNode& primary = *t.leader->nodes.find(row.members[0]);
+    LiveNode& primary = *t.leader->chunkds.nodes.find(row.members[0]);
     REQUIRE(primary.orders.size() == 1);
     t.checks.tick();
     CHECK(primary.orders.size() == 1);  // once
@@ -190,17 +194,17 @@ TEST_CASE("a check stays until a primary has done it, or the node is no member a
     op.changes[0]->members = {row.members[1].value, row.members[2].value};
     REQUIRE(t.fs.command(op).changes == 1);
     t.checks.tick();
-    CHECK(t.leader->nodes.find(row.members[1])->orders.size() == 1);
+    CHECK(t.leader->chunkds.nodes.find(row.members[1])->orders.size() == 1);
     CHECK(t.checks.pending() == 1);
-    const uint64_t order = t.leader->nodes.find(row.members[1])->orders.begin()->first;
+    const uint64_t order = t.leader->chunkds.nodes.find(row.members[1])->orders.begin()->first;
     t.checks.done(row.members[0], row.id, order);  // by whom it was asked before
     CHECK(t.checks.pending() == 1);
     t.report(row.members[1].value, {1, 2});  // after the members were asked
     t.checks.done(row.members[1], row.id, order);
     CHECK(t.checks.pending() == 1);
-    t.leader->nodes.find(row.members[1])->orders.clear();
+    t.leader->chunkds.nodes.find(row.members[1])->orders.clear();
     t.checks.tick();
-    const uint64_t again = t.leader->nodes.find(row.members[1])->orders.begin()->first;
+    const uint64_t again = t.leader->chunkds.nodes.find(row.members[1])->orders.begin()->first;
     t.checks.done(row.members[1], row.id, again);
     CHECK(t.checks.pending() == 0);
 
@@ -234,7 +238,8 @@ TEST_CASE("checks that a primary does not come to do not hold up those of others
     std::set<ChunkId> seen;
     for (int i = 0; i < 100; ++i) {
         for (const NodeId id : {NodeId{12}, NodeId{13}}) {
-            for (auto& [number, order] : std::exchange(t.leader->nodes.find(id)->orders, {})) {
+            for (auto& [number, order] :
+                 std::exchange(t.leader->chunkds.nodes.find(id)->orders, {})) {
                 seen.insert(ChunkId{order.grant->chunk});
                 t.checks.done(id, ChunkId{order.grant->chunk}, number);
             }
@@ -243,7 +248,8 @@ TEST_CASE("checks that a primary does not come to do not hold up those of others
     }
     CHECK(of_others >= 4000);
     CHECK(seen.size() == of_others);
-    CHECK(t.leader->nodes.find(NodeId{11})->orders.size() < 1000);  // nor is it given all at once
+    CHECK(t.leader->chunkds.nodes.find(NodeId{11})->orders.size() <
+          1000);  // nor is it given all at once
 }
 
 }  // namespace lumeofs::metad

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "metad/service/leader/disk_logs.h"
+#include "metad/chunks/state/disk_logs.h"
 
 #include <doctest/doctest.h>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A chunkd's sum over what it holds, and metad's over what should be there.
+#include "metad/chunks/configs/config_service.h"
 #include "metad/namespace/records/cluster.h"
-#include "metad/service/chunks/config_service.h"
 #include "tests/unit/metad/service/metad_box.h"
 
 namespace lumeofs::metad {

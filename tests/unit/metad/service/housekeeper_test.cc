@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Repair: as many copies at a time as a node may be filled with, the next when one is done, and
 // chunks that have to wait do not hold up the others.
-#include "metad/service/repair/housekeeper.h"
+#include "metad/chunks/repair/housekeeper.h"
 
-#include "metad/service/chunks/join_commits.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/chunks/configs/join_commits.h"
+#include "metad/sessions/session_service.h"
 #include "tests/unit/metad/service/leader_fixture.h"
 
 namespace lumeofs::metad {
@@ -28,7 +28,7 @@ struct KeptHouse : LeaderFixture {
     }
     // Dead for longer than node_timeout.
     void lose(uint64_t id) {
-        LiveNode& node = leader->nodes.at(NodeId{id});
+        LiveNode& node = leader->chunkds.nodes.at(NodeId{id});
         node.lease_until = loop.now();
         node.last_beat = loop.now() - leader->settings.node_timeout;
     }
@@ -36,7 +36,7 @@ struct KeptHouse : LeaderFixture {
     void beats(int count) {
         for (int i = 0; i < count; ++i) {
             loop.run_for(kSecond);
-            for (auto& [id, node] : leader->nodes) {
+            for (auto& [id, node] : leader->chunkds.nodes) {
                 if (node.lease_until > loop.now()) node.last_beat = loop.now();
             }
             housekeeper.tick();
@@ -62,17 +62,19 @@ struct KeptHouse : LeaderFixture {
             done.chunk = row.id.value;
             done.epoch = row.epoch.value;
             done.joiner = row.joiner.value;
-            done.incarnation = leader->nodes.at(row.members[0]).incarnation.value;
+            done.incarnation = leader->chunkds.nodes.at(row.members[0]).incarnation.value;
             done.ok = true;
             joins.report(done, [](const wire::ConfigReplyT&) {});
             if (--count == 0) break;
         }
         run();
     }
-    ConfigService configs{*leader};
-    JoinCommits joins{*leader, configs};
-    SessionService sessions{*leader, configs};
-    Housekeeper housekeeper{*leader, configs, sessions.recovery()};
+    ConfigService configs{leader->chunkds};
+    JoinCommits joins{leader->chunkds, configs};
+    SessionService sessions{leader->clients,
+                            std::bind_front(&ConfigService::client_report, &configs)};
+    Housekeeper housekeeper{
+        leader->chunkds, configs, [this] { return sessions.recovery().is_running(); }};
     int files = 0;
     uint64_t file_size = 100;
 };
@@ -86,7 +88,7 @@ TEST_CASE("a node is filled with a few chunks at a time, and with the next when 
     t.joined();
     const size_t most = t.leader->settings.joins_per_node;
     CHECK(t.joiners() == most);
-    CHECK(t.leader->nodes.find(NodeId{11})->orders.size() == most);
+    CHECK(t.leader->chunkds.nodes.find(NodeId{11})->orders.size() == most);
     t.joined();
     CHECK(t.joiners() == most);
     t.finish_one();
@@ -122,7 +124,7 @@ TEST_CASE("the small chunks of a dead node are repaired in batches, within one b
     }
     CHECK(t.fs.sm->chunks_of_node(NodeId{14}, {}, 1'000).size() == 600);
     CHECK(t.fs.sm->totals().under_replicated == 0);
-    CHECK(t.leader->pace.under_way().empty());
+    CHECK(t.leader->chunkds.pace.under_way().empty());
     CHECK(t.consensus.proposed <= 30);
     const uint64_t read = t.fs.sm->rows_read();
     t.loop.run_for(10 * kSecond);
@@ -144,7 +146,7 @@ TEST_CASE("one command removes a dead member and names its replacement") {
         CHECK(!t.has(chunk, 13));
         CHECK(t.fs.sm->chunk(chunk)->joiner == NodeId{14});
     }
-    CHECK(t.leader->nodes.at(NodeId{11}).orders_of(wire::OrderKind::fill_joiner) == 2);
+    CHECK(t.leader->chunkds.nodes.at(NodeId{11}).orders_of(wire::OrderKind::fill_joiner) == 2);
 }
 
 TEST_CASE("repair refills an old replica only if no other server is better spread") {
@@ -194,8 +196,8 @@ TEST_CASE("a chunkd that was stopped cleanly keeps its chunks for ten minutes") 
     const ChunkId chunk = t.chunk({11, 12, 13});
     t.loop.run_for(2 * t.leader->settings.node_timeout);
     t.lose(13);
-    t.leader->nodes.at(NodeId{13}).last_beat = t.loop.now();
-    t.leader->nodes.at(NodeId{13}).goodbye = true;
+    t.leader->chunkds.nodes.at(NodeId{13}).last_beat = t.loop.now();
+    t.leader->chunkds.nodes.at(NodeId{13}).goodbye = true;
     t.beats(590);
     CHECK(t.has(chunk, 13));
     t.beats(20);
@@ -222,11 +224,11 @@ TEST_CASE(
     t.run();
     for (int i = 0; i < 3; ++i) t.joined();
     REQUIRE(!told);  // its lease runs, and it has not acknowledged
-    CHECK(t.leader->nodes.at(NodeId{11}).orders.empty());
+    CHECK(t.leader->chunkds.nodes.at(NodeId{11}).orders.empty());
     t.configs.acknowledged(NodeId{13}, {chunk.value, t.fs.sm->chunk(chunk)->epoch.value});
     CHECK(told);
     for (int i = 0; i < 3; ++i) t.joined();
-    CHECK(t.leader->nodes.at(NodeId{11}).orders.size() == 1);
+    CHECK(t.leader->chunkds.nodes.at(NodeId{11}).orders.size() == 1);
 }
 
 TEST_CASE(
@@ -236,7 +238,7 @@ TEST_CASE(
     t.revive(14);
     const ChunkId two = t.chunk({11, 12});  // 13 was taken out
     const ChunkId three = t.chunk({11, 12, 13});
-    t.leader->nodes.at(NodeId{11}).lost = {two.value, three.value};
+    t.leader->chunkds.nodes.at(NodeId{11}).lost = {two.value, three.value};
     t.loop.run_for(2 * t.leader->settings.node_timeout);
     t.lose(12);
     std::set<uint64_t> joiners;
@@ -248,7 +250,7 @@ TEST_CASE(
     }
     CHECK(joiners == std::set<uint64_t>{0, 13});  // not for ever: others may have it
     CHECK(t.has(three, 12));                      // it may have what the others lost
-    t.leader->nodes.at(NodeId{11}).lost = {};
+    t.leader->chunkds.nodes.at(NodeId{11}).lost = {};
     t.beats(10);
     CHECK(t.fs.sm->chunk(two)->members.size() == 3);
 }
@@ -266,7 +268,7 @@ TEST_CASE("a chunk whose only member is dead begins elsewhere, if nothing was pr
     REQUIRE(t.fs.mutate(commit).errc == 0);
     t.loop.run_for(2 * t.leader->settings.node_timeout);
     for (uint64_t id : {11, 12}) {
-        t.leader->nodes.at(NodeId{id}).last_beat = t.loop.now();
+        t.leader->chunkds.nodes.at(NodeId{id}).last_beat = t.loop.now();
         t.kill(id);
     }
     t.beats(10);
@@ -297,7 +299,7 @@ TEST_CASE("nobody is given a file that is being freed") {
     t.loop.run_for(2 * kSecond);
     t.sessions.orphans().tick();
     bool answered = false;
-    t.leader->leases.claim(SessionId{99}, ino, Claim::data, t.loop.now(), [&] {
+    t.leader->clients.leases.claim(SessionId{99}, ino, Claim::data, t.loop.now(), [&] {
         answered = true;
         CHECK(!t.fs.sm->inode(ino));
     });
@@ -312,7 +314,7 @@ TEST_CASE("a dead node's chunks are copied, however many lost ones are sought me
     t.revive(14);
     const ChunkId cold = t.chunk({11, 12, 13});
     for (int i = 0; i < 1000; ++i) {
-        t.leader->nodes.at(NodeId{11}).lost.push_back(t.chunk({11, 12}).value);
+        t.leader->chunkds.nodes.at(NodeId{11}).lost.push_back(t.chunk({11, 12}).value);
     }
     t.loop.run_for(2 * t.leader->settings.node_timeout);
     t.lose(12);

@@ -6,7 +6,7 @@
 #include <memory>
 #include <utility>
 
-#include "metad/service/leader/leader.h"
+#include "metad/service/leader.h"
 #include "tests/unit/fake_loop.h"
 #include "tests/unit/metad/namespace/fixture.h"
 
@@ -46,7 +46,8 @@ struct LeaderFixture {
         for (uint64_t id : fs.nodes) register_node(id);
         leader = std::make_shared<Leader>(loop, consensus, *fs.sm, ServiceSettings{}, Prng(1));
         for (uint64_t id : fs.nodes) revive(id);
-        for (auto& [id, session] : leader->sessions) session.attached = session.known = true;
+        for (auto& [id, session] : leader->clients.sessions)
+            session.attached = session.known = true;
     }
     void register_node(uint64_t id) {
         wire::ApplyNodeT op;
@@ -58,13 +59,13 @@ struct LeaderFixture {
         REQUIRE(fs.command(op).errc == 0);
     }
     void revive(uint64_t id) {
-        LiveNode& node = leader->nodes.enroll(NodeId{id});
+        LiveNode& node = leader->chunkds.nodes.enroll(NodeId{id});
         node.last_beat = loop.now();
         node.absent_known = true;  // it has acknowledged what it is out of
         node.lease_until = loop.now() + 1000 * kSecond;
         node.total_bytes = node.free_bytes = uint64_t{1} << 40;
     }
-    void kill(uint64_t id) { leader->nodes.at(NodeId{id}).lease_until = loop.now(); }
+    void kill(uint64_t id) { leader->chunkds.nodes.at(NodeId{id}).lease_until = loop.now(); }
     void run() { loop.run_for(kMillisecond); }
 
     FakeLoop loop;

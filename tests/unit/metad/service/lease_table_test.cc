@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "metad/service/leader/lease_table.h"
+#include "metad/sessions/state/lease_table.h"
 
 #include <doctest/doctest.h>
 

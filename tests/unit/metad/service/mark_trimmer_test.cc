@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Marks go when all copies have obeyed them; copies that are away do not hold them up for ever.
-#include "metad/service/chunks/mark_trimmer.h"
+#include "metad/chunks/configs/mark_trimmer.h"
 
 #include "tests/unit/metad/service/leader_fixture.h"
 
@@ -13,8 +13,8 @@ struct MarkedChunks : LeaderFixture {
     // The chunkds that are there do what they were ordered.
     void obey() {
         for (uint64_t id : fs.nodes) {
-            if (!leader->nodes.usable(NodeId{id})) continue;
-            auto orders = std::exchange(leader->nodes.at(NodeId{id}).orders, {});
+            if (!leader->chunkds.nodes.usable(NodeId{id})) continue;
+            auto orders = std::exchange(leader->chunkds.nodes.at(NodeId{id}).orders, {});
             for (const auto& [number, order] : orders) {
                 if (order.kind == wire::OrderKind::check_copies) {
                     if (!does_checks) continue;
@@ -37,10 +37,10 @@ struct MarkedChunks : LeaderFixture {
         run();
         return errc;
     }
-    ConfigService configs{*leader,
+    ConfigService configs{leader->chunkds,
                           [this](const ChunkRow& row) { return checks.awaits_check(row); }};
-    CopyChecks checks{*leader, configs};
-    MarkTrimmer trimmer{*leader, configs, checks};
+    CopyChecks checks{leader->chunkds, configs};
+    MarkTrimmer trimmer{leader->chunkds, configs, checks};
     bool does_checks = true;
     uint64_t ino = 0;
     uint64_t offset = 10;
@@ -98,7 +98,7 @@ TEST_CASE("a chunkd that is away is taken out and its copy written off when mark
 TEST_CASE("no replica of a lost chunk is written off when marks press") {
     MarkedChunks t;
     t.kill(13);
-    t.leader->nodes.at(t.row().members[0]).lost = {t.row().id.value};
+    t.leader->chunkds.nodes.at(t.row().members[0]).lost = {t.row().id.value};
     for (uint64_t i = 0; i < kMaxShrinkMarks - 1; ++i) {
         REQUIRE(t.shrink() == Errc::ok);
         t.obey();
@@ -109,8 +109,8 @@ TEST_CASE("no replica of a lost chunk is written off when marks press") {
 
 TEST_CASE("marks cost a former member its replica only when the members have theirs") {
     MarkedChunks t;
-    LiveNode& primary = t.leader->nodes.at(t.row().members[0]);
-    for (uint64_t id : {11, 12}) t.leader->nodes.at(NodeId{id}).holdings_reported = true;
+    LiveNode& primary = t.leader->chunkds.nodes.at(t.row().members[0]);
+    for (uint64_t id : {11, 12}) t.leader->chunkds.nodes.at(NodeId{id}).holdings_reported = true;
     SUBCASE("the check has not ended") { t.does_checks = false; }
     SUBCASE("the primary suspects a loss") { primary.suspected_chunks = 1; }
     SUBCASE("the primary has not named all lost chunks") { primary.names_all_lost = false; }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Members that are removed and filled again, with messages that are late or come twice.
-#include "metad/service/chunks/config_service.h"
+#include "metad/chunks/configs/config_service.h"
 #include "tests/unit/metad/service/one_chunk.h"
 
 namespace lumeofs::metad {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "metad/service/leader/read_leases.h"
+#include "metad/sessions/state/read_leases.h"
 
 #include <doctest/doctest.h>
 

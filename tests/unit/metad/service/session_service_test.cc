@@ -111,7 +111,7 @@ TEST_CASE("attributes are answered as the writer shows them, and his data may st
     CHECK(shown.attr->size == 100);
     CHECK(shown.kept.empty());  // good for this answer only
     CHECK(box.fs.sm->inode(InodeId{ino})->size == 0);
-    CHECK(box.service->leader()->leases.pending().empty());  // nobody waits any more
+    CHECK(box.service->leader()->clients.leases.pending().empty());  // nobody waits any more
     // Attributes that were shown before somebody asked are too old for him [I7].
     const auto second = b.query(attr_of(ino));
     box.run(kMillisecond);
@@ -156,7 +156,8 @@ TEST_CASE(
     CHECK(lost == std::vector<uint64_t>{ino});
     CHECK(box.wait<wire::MetaReply>(opened).errc == 0);
     CHECK(a.renew().lease_time_ns != 0);
-    CHECK(box.service->leader()->leases.held(SessionId{a.id}, InodeId{kept}) == Lease::write);
+    CHECK(box.service->leader()->clients.leases.held(SessionId{a.id}, InodeId{kept}) ==
+          Lease::write);
 }
 
 TEST_CASE("a client that stands still for 20 s keeps what it has written, and others wait for it") {
@@ -220,7 +221,8 @@ TEST_CASE("a client that comes back after 10 s has lost one file that others ask
     CHECK(attached.lost == std::vector<uint64_t>{lost});
     CHECK(attached.writer != a.id);  // what it sent before is refused from now on
     CHECK(a.renew().lease_time_ns != 0);
-    CHECK(box.service->leader()->leases.held(SessionId{a.id}, InodeId{kept}) == Lease::write);
+    CHECK(box.service->leader()->clients.leases.held(SessionId{a.id}, InodeId{kept}) ==
+          Lease::write);
     live(box, 40 * kSecond, {&a, &b});
 }
 
@@ -350,7 +352,8 @@ TEST_CASE("a client that misses several new leaders loses only what others asked
     lead();
     a.dial();
     CHECK(a.attach({BoxClient::written(kept)}).lost.empty());
-    CHECK(box.service->leader()->leases.held(SessionId{a.id}, InodeId{kept}) == Lease::write);
+    CHECK(box.service->leader()->clients.leases.held(SessionId{a.id}, InodeId{kept}) ==
+          Lease::write);
 }
 
 // Of an unclean grower's data beyond the committed size nothing is ever shown [7].
@@ -433,7 +436,7 @@ TEST_CASE("a session declares what it has open in as many pieces as it takes") {
     CHECK(a.renew().errc == 0);
     const Leader& leader = *box.service->leader();
     for (size_t i = 0; i < inodes.size(); ++i) {
-        const Lease held = leader.leases.held(SessionId{a.id}, InodeId{inodes[i]});
+        const Lease held = leader.clients.leases.held(SessionId{a.id}, InodeId{inodes[i]});
         CHECK(held == (i < 4 ? Lease::write : Lease::none));
     }
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "metad/service/leader/shared_disks.h"
+#include "metad/chunks/state/shared_disks.h"
 
 #include <doctest/doctest.h>
 
+#include "metad/chunks/state/cluster_space.h"
 #include "metad/namespace/records/cluster.h"
 #include "metad/service/boot_reports.h"
-#include "metad/service/leader/cluster_space.h"
 #include "tests/unit/metad/service/leader_fixture.h"
 
 namespace lumeofs::metad {
@@ -37,7 +37,7 @@ TEST_CASE_FIXTURE(LeaderFixture, "host identity: df counts a shared disk once fr
         op.node = id;
         op.address = "10.0.0." + std::to_string(id) + ":1";
         REQUIRE(fs.command(op).errc == 0);
-        LiveNode& node = leader->nodes.at(NodeId{id});
+        LiveNode& node = leader->chunkds.nodes.at(NodeId{id});
         wire::DiskInfoT& disk = node.disks.emplace_back();
         disk.file_system = 7;
         disk.total_bytes = disk.unallocated_bytes = node.total_bytes;
@@ -47,7 +47,7 @@ TEST_CASE_FIXTURE(LeaderFixture, "host identity: df counts a shared disk once fr
         run();
         Policy policy;
         policy.replicas = 3;
-        return cluster_space(*leader, policy, false).free;
+        return cluster_space(leader->chunkds, policy, false).free;
     };
     const uint64_t whole = uint64_t{1} << 40, proposed = consensus.proposed;
     CHECK(free_bytes() == whole);

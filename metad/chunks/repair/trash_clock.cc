@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/chunks/repair/trash_clock.h"
+
+#include "common/base/planted_bug.h"
+#include "metad/namespace/command_time.h"
+#include "metad/namespace/records/upkeep.h"
+
+namespace lumeofs::metad {
+
+TrashClock::TrashClock(LeaderCore& leader)
+    : leader_(leader), now_(leader.state.last_now_ns()), ticked_at_(leader.loop.now()) {
+    if (const auto saved = record::TrashTime::load(leader.records())) now_ = saved->time;
+}
+
+// Nothing ages before the oldest entry was removed, or the oldest lock in force was taken.
+Nanos TrashClock::start_of_oldest(Nanos cluster) const {
+    const std::vector<TrashRow> oldest = leader_.state.trash_after(0, 1);
+    const Nanos removed = oldest.empty() ? cluster : static_cast<Nanos>(oldest.front().entry);
+    const auto locks = leader_.state.snapshot_locks(now_);
+    return locks.count == 0 ? removed : std::min(removed, locks.first_taken);
+}
+
+void TrashClock::tick() {
+    const Nanos cluster = leader_.cluster_time();
+    const Nanos elapsed = leader_.loop.now() - ticked_at_;
+    ticked_at_ += elapsed;
+    now_ += elapsed + elapsed / 16;
+    if (cluster - now_ > kTimeStepFollowed) now_ = std::max(now_, start_of_oldest(cluster));
+    const bool lags =
+        cluster - now_ > kTimeStepFollowed && !planted_bug("metad.trash_follows_clock");
+    if (!lags) now_ = cluster;
+
+    const auto saved = record::TrashTime::load(leader_.records());
+    // Apply ends locks by the saved time.
+    const Nanos age = saved ? now_ - saved->time : 0;
+    const bool is_old = age >= kTimeStepFollowed ||
+                        (age >= kMinute && leader_.state.snapshot_locks(now_).count != 0);
+    const bool is_current = saved ? lags && !is_old : !lags;
+    if (is_current || !leader_.format().has(Feature::trash_clock) || std::exchange(saving_, true))
+        return;
+    const record::TrashTime current{now_};
+    leader_.propose(lags ? current.save() : current.erase(),
+                    [this](const Status&) { saving_ = false; });
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+// Leader: the core of a leadership with its two halves, for the code that needs both.
+// single-thread: the metad loop.
+#pragma once
+
+#include "metad/chunks/state/chunkds.h"
+#include "metad/leader/cluster_settings.h"
+#include "metad/sessions/state/clients.h"
+
+namespace lumeofs::metad {
+
+struct Leader final : LeaderCore {
+    Leader(Loop& loop_in,
+           Consensus& consensus_in,
+           StateMachine& state_in,
+           const ServiceSettings& settings_in,
+           Prng prng_in)
+        : LeaderCore(loop_in, consensus_in, state_in, settings_in, prng_in) {
+        chunkds.clients = &clients;
+    }
+
+    // Follows `lumeofs config set`; `file` has the values of the configuration file.
+    void update_settings(const ServiceSettings& file) {
+        apply_settings(*this, file);
+        chunkds.pace.set_rate(settings.recovery_rate);
+    }
+
+    Chunkds chunkds{*this};
+    Clients clients{*this, chunkds};
+};
+
+}  // namespace lumeofs::metad

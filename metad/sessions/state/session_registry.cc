@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/sessions/state/session_registry.h"
+
+#include "common/base/planted_bug.h"
+#include "metad/sessions/state/lease_table.h"
+
+namespace lumeofs::metad {
+
+LiveSession& SessionRegistry::enroll(SessionId id) {
+    LiveSession& session = sessions_[id];
+    if (!session.id) session.grants = first_number(term_);
+    if (planted_bug("metad.grants_begin_anew")) session.grants %= uint64_t{1} << 40;
+    session.id = id;
+    session.last_renewed = loop_.now();
+    return session;
+}
+
+LiveSession* SessionRegistry::active(SessionId id) {
+    LiveSession* session = find(id);
+    return session && !session->ending ? session : nullptr;
+}
+
+LiveSession* SessionRegistry::find(SessionId id) {
+    const auto it = sessions_.find(id);
+    return it == sessions_.end() ? nullptr : &it->second;
+}
+
+const LiveSession* SessionRegistry::find(SessionId id) const {
+    const auto it = sessions_.find(id);
+    return it == sessions_.end() ? nullptr : &it->second;
+}
+
+}  // namespace lumeofs::metad
