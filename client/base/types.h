@@ -120,6 +120,7 @@ struct Attr {
     int64_t btime_ns = 0;
     uint64_t version = 0;  // of the committed state
     uint32_t flags = 0;    // InodeFlags
+    uint32_t appends = 0;  // the steps of data_version that changed no existing byte, modulo 2^32
     // For how long the kernel may answer by itself with these attributes, and with the name that
     // was looked up or made; nobody else changes them meanwhile. Nanoseconds, 0 = it must ask.
     Nanos attr_time = 0;

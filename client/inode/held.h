@@ -90,7 +90,8 @@ struct Held {
 
     // A commit under this lease has set the mtime and version, and nobody has read the file since.
     bool mtime_committed = false;
-    bool announced = false;  // overwrites, under this lease
+    bool announced = false;        // overwrites, under this lease
+    bool wrote_below_end = false;  // also over bytes that were not committed yet
     // The version at which the leader said MetaReply.unknown_writer; 0: it did not.
     uint64_t unknown_writer_at = 0;
     bool is_unknown_writer() const {

@@ -154,6 +154,7 @@ void Inode::write(uint64_t offset, const Buffer& data, int64_t now_ns) {
     unwritten.changed_since_salvage();
     held->cache.drop(offset, data.size());
     extents.reset();
+    held->wrote_below_end |= offset < held->size;
     held->size = std::max(held->size, end);
     held->modified(now_ns);
 }

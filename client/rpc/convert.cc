@@ -23,6 +23,7 @@ Attr to_attr(const wire::AttrT& wire) {
     attr.version = wire.version;
     attr.reserved_end = wire.reserved_end;
     attr.data_version = wire.data_version;
+    attr.appends = wire.appends;
     attr.flags = wire.flags;
     attr.xattrs = XattrSet::decode(wire.xattrs);
     return attr;
@@ -44,6 +45,7 @@ void put_attr(const Attr& attr, wire::AttrT* into) {
     into->version = attr.version;
     into->reserved_end = attr.reserved_end;
     into->data_version = attr.data_version;
+    into->appends = attr.appends;
     into->flags = attr.flags;
     into->xattrs = attr.xattrs.encoded();
 }

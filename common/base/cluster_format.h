@@ -65,6 +65,7 @@ enum class Feature : uint32_t {
     user_restore = 3,           // users restore their own files from the trash
     writer_notes = 3,           // verdicts on dormant sessions and lost changes are recorded
 
+    append_counts = 4,       // commits that only append are counted
     bucket_keys = 4,         // an S3 key opens one bucket, or serves its anonymous readers
     confirmed_stops = 4,     // a stop has a number, and the clients' confirmations are recorded
     default_quotas = 4,      // users and groups without a limit of their own have a default one

@@ -31,6 +31,7 @@ wire::AttrT to_attr(const InodeRow& row) {
     attr.btime_ns = row.btime_ns;
     attr.version = row.version;
     attr.data_version = row.data_version;
+    attr.appends = row.appends;
     attr.truncate_generation = row.truncate_generation;
     attr.is_inline = row.is_inline;
     attr.parent = row.is_dir() ? row.parent.value : 0;

@@ -23,8 +23,9 @@ Result<std::unique_ptr<ObjectReader>> VersionReader::open(const Connection& fs, 
 Status VersionReader::check_version() const {
     LFS_ASSIGN(const client::Attr now, file_->attributes());
     const client::Attr& opened = lineage_.back();
-    if (now.data_version == opened.data_version && now.size == opened.size) return {};
-    return {Errc::again, "The file was written while it was being read."};
+    const uint32_t appends = now.appends - opened.appends;
+    if (now.data_version == opened.data_version + appends && now.size >= opened.size) return {};
+    return {Errc::again, "The file was overwritten while it was being read."};
 }
 
 Result<client::ReadData> VersionReader::read(uint64_t offset, uint64_t length) {

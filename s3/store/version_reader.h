@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// VersionReader: reads one version of a file, and fails once a POSIX writer has changed it.
+// VersionReader: reads one version of a file, up to the size that it had at the start.
 //
-// That includes an append. The metadata does not tell it from an overwrite that also grows the
-// file, and reading twice does not either: both passes may come after the overwrite.
+// It fails once a POSIX writer has made any change other than an append.
 // Blocking; thread-compatible.
 #pragma once
 

@@ -59,7 +59,9 @@ InodeRow InodeTable::read(const Statement::Cursor& cursor, int first) {
     row.chunks = cursor.u64(column++);
     row.dead_ranges = cursor.u32(column++);
     row.taken = cursor.u64(column++);
-    row.flags = cursor.u32(column++);
+    const uint64_t flags = cursor.u64(column++);
+    row.flags = static_cast<uint32_t>(flags);
+    row.appends = static_cast<uint32_t>(flags >> 32);
     row.blocks = cursor.u64(column++);
     row.born = cursor.u64(column++);
     return row;
@@ -110,7 +112,7 @@ void write_inode(Statement& statement, const InodeRow& row) {
                   row.chunks,
                   row.dead_ranges,
                   row.taken,
-                  row.flags,
+                  (uint64_t{row.appends} << 32) | row.flags,
                   row.blocks,
                   row.born);
 }

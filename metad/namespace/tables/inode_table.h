@@ -55,6 +55,9 @@ struct InodeRow {
     // Regular files, from format 3: the end of the space that was reserved with kReservesTail.
     // It is stored negated in the column of rdev.
     uint64_t reserved_end = 0;
+    // Regular files, from format 4: the changes of the contents that only appended, modulo 2^32.
+    // It is stored in the upper half of the column of flags.
+    uint32_t appends = 0;
     // The table sets it. It is stored in the column of is_inline, above the lowest bit.
     LastChange last_change = {};
 
