@@ -30,7 +30,6 @@ constexpr int kMaxCopies = 10;
 // A commit writes all changed pages in one task. So many changed rows count as one more command,
 // which bounds a transaction of large commands to about 4,000 rows.
 constexpr uint64_t kRowsLikeCommand = 16;
-constexpr int kFirstWithSums = 11;  // revision
 static_assert(Db::kRevision == kDatabaseRevisionAtStart,
               "open_database() would end the way back: see docs/UPGRADE.md");
 
@@ -86,19 +85,9 @@ Status StateMachine::open_database() {
     if (db_->is_new()) {
         db_->begin();
         for (const char* statement : kCreateStatements) db_->exec(statement);
-    } else if (db_->found_revision() < Db::kRevision) {
-        db_->begin();
-        for (const Upgrade& step : kUpgrades) {
-            if (step.to > db_->found_revision()) db_->exec(step.sql);
-        }
-        db_->set_revision();
     }
     const Status late_tables = check_late_tables(*db_);  // a newer format is reported first
     tables_ = std::make_unique<Tables>(*db_);
-    if (!db_->is_new() && db_->writing()) {
-        if (db_->found_revision() < kFirstWithSums) tables_->tree.count_all();
-        db_->commit();
-    }
     if (db_->is_new()) {
         // With the tables: after a power cut here there are both or neither.
         tables_->state_row.save(tables_->state);

@@ -18,7 +18,6 @@ namespace lumeofs::s3::store {
 inline constexpr size_t kKeyBytesMax = 1024;
 inline constexpr uint32_t kPartsMax = 10'000;
 inline constexpr uint64_t kPartBytesMin = uint64_t{5} << 20;  // except for the last part
-inline constexpr size_t kHeaderBytesMax = 16 * 1024;          // of one object's names and values
 
 // An error with an S3 meaning. All other errors keep the file system's code: acces, perm, rofs,
 // dquot, nospc, timedout, io, again (the object or its directory kept changing), and so on.

@@ -121,7 +121,7 @@ Result<bool> Disk::recover() {
                         identity.dir));
     }
     if (found.code() != Errc::not_found) LFS_TRY(found);
-    if (std::exchange(identity.older, false)) LFS_TRY(write_identity(fs_, identity));
+    if (std::exchange(identity.is_guessed, false)) LFS_TRY(write_identity(fs_, identity));
     scrub_.load_position();
     displaced_.load();
     if (found.is_ok()) {

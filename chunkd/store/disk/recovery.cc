@@ -27,7 +27,7 @@ Status Recovery::visit_index(const IndexLog::Record& record) {
             ByteReader in(record.body);
             const auto revision = in.get<uint32_t>();
             in.get<uint32_t>();
-            if (revision > kDiskRevision || revision < kOldestDiskRevision) {
+            if (revision != kDiskRevision) {
                 return Status(Errc::config,
                               fmt::format("{}/index: format revision {}, this program knows {}: "
                                           "start the release of lumeofs-chunkd that has written it",

@@ -89,10 +89,8 @@ Result<Identity> read_identity(FileSystem& fs, const std::string& dir) {
     Identity identity;
     identity.dir = dir;
     const std::string format = value_of(lines, "format");
-    for (uint32_t older = kOldestDiskRevision; older < kDiskRevision; ++older)
-        identity.older |= format == std::to_string(older);
     identity.has_families = format == std::to_string(kFamilyDiskRevision);
-    if (format != std::to_string(kDiskRevision) && !identity.has_families && !identity.older) {
+    if (format != std::to_string(kDiskRevision) && !identity.has_families) {
         return Status(Errc::config,
                       fmt::format("{}: format revision {}, this program supports {}: run the "
                                   "release of lumeofs-chunkd that wrote it",
@@ -160,7 +158,7 @@ Result<Identity> identity_from_records(FileSystem& fs,
             continue;
         }
         LFS_LOG(warn, "{}/identity was lost or damaged; rewriting it for disk {}", dir, uuid);
-        identity.older = true;  // as far as is known: the index has the last word
+        identity.is_guessed = true;
         return identity;
     }
     return Status(Errc::not_found, "no record of " + dir);
@@ -356,7 +354,7 @@ Status prepare_dir(FileSystem& fs, const Identity& identity) {
     LFS_TRY(fs.sync_dir(dir));
     LFS_TRY(fs.sync_dir(parent_dir(dir)));
     LFS_ASSIGN(bool known, fs.exists(dir + "/identity"));
-    return known || identity.older ? ok_status() : write_identity(fs, identity);
+    return known || identity.is_guessed ? ok_status() : write_identity(fs, identity);
 }
 
 bool same_disk(const ClaimedDisk& a, const ClaimedDisk& b) {

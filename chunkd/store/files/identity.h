@@ -34,7 +34,7 @@ struct Identity {
     NodeId node;
     bool ready = false;
     bool has_families = false;  // kFamilyDiskRevision
-    bool older = false;         // in its revision, or lost: it is written when the index was read
+    bool is_guessed = false;    // its file is lost, and is written once the index has confirmed it
 
     std::string uuid_text() const;
     bool has_uuid() const { return uuid_high != 0 || uuid_low != 0; }

@@ -42,8 +42,6 @@ inline constexpr uint32_t kIndexHeaderBytes = 40;
 inline constexpr uint32_t kDiskRevision = 5;
 // DIR/identity says this from the disk's first chunk with a family on.
 inline constexpr uint32_t kFamilyDiskRevision = 6;
-// From this one on they are read as they are: 3 has nothing reserved or counted, 4 nothing shared.
-inline constexpr uint32_t kOldestDiskRevision = 3;
 inline constexpr uint32_t kMaxIndexBody = 16u << 20;
 inline constexpr uint32_t kDirectoryEntriesPerRecord = 4096;
 

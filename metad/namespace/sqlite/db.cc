@@ -102,11 +102,9 @@ Status Db::configure(const DbOptions& options) {
     const int64_t revision = ask(handle_, "PRAGMA user_version");
     if (is_new_) {
         exec(fmt::format("PRAGMA application_id={}", kApplicationId).c_str());
-        set_revision();
+        exec(fmt::format("PRAGMA user_version={}", kRevision).c_str());
     } else if (application != kApplicationId) {
         return Status(Errc::config, "is no LumeoFS metadata database");
-    } else if (revision >= kOldestRevision && revision < kRevision) {
-        found_revision_ = static_cast<int>(revision);
     } else if (revision != kRevision) {
         return other_revision(revision);
     }
@@ -124,8 +122,6 @@ Status Db::configure(const DbOptions& options) {
 Status Db::check_not_newer(int revision) {
     return revision > kRevision ? other_revision(revision) : ok_status();
 }
-
-void Db::set_revision() { exec(fmt::format("PRAGMA user_version={}", kRevision).c_str()); }
 
 Db::~Db() {
     savepoint_.reset();

@@ -44,7 +44,6 @@ struct DbOptions {
 class Db {
 public:
     static constexpr int kRevision = 12;  // of tables, columns and their contents: user_version
-    static constexpr int kOldestRevision = 6;  // that can be brought up to date
 
     // Before any other use of SQLite: it counts no memory, which takes a mutex for each allocation.
     static void tune_library();
@@ -61,10 +60,8 @@ public:
     void on_error(std::function<void(const Status&)> hook) { on_error_ = std::move(hook); }
 
     void exec(const char* sql);
-    bool is_new() const { return is_new_; }  // had no tables when it was opened
-    int found_revision() const { return found_revision_; }
+    bool is_new() const { return is_new_; }       // had no tables when it was opened
     static Status check_not_newer(int revision);  // Errc::config
-    void set_revision();                          // to kRevision
 
     // Writes happen inside begin()..commit(); reads anywhere. Outside, reads share a read
     // transaction that is opened on the first one and closed by the next begin() or checkpoint
@@ -127,7 +124,6 @@ private:
     sqlite3* copier_ = nullptr;  // copy_wal()'s
     Status error_;
     bool is_new_ = false;
-    int found_revision_ = kRevision;
     bool in_memory_ = false;
     bool writing_ = false;
     bool reading_ = false;

@@ -38,47 +38,6 @@ inline constexpr const char* kCreateStatements[] = {
     TrashTable::kCreate,       SnapshotTable::kCreate,      History::kCreate,
     CredentialTable::kCreate,  AuditTable::kCreate,
 };
-// An older database is brought up to date when it is opened.
-struct Upgrade {
-    int to;  // revision
-    const char* sql;
-};
-inline constexpr Upgrade kUpgrades[] = {
-    {7, DirectiveTable::kCreate},
-    {7, ChunkTable::kCreateOverfull},
-    {8, "ALTER TABLE inode ADD flags INTEGER DEFAULT 0"},
-    {8, "ALTER TABLE inode ADD blocks INTEGER DEFAULT 0"},
-    // A chunk counts as full until it is written to.
-    {8, "ALTER TABLE map ADD blocks INTEGER DEFAULT 16384"},
-    {8, "UPDATE inode SET blocks=(" LFS_BLOCKS_OF_LIVE_ROWS " AND m.ino=inode.ino) WHERE chunks>0"},
-    {8, "ALTER TABLE state ADD reign INTEGER DEFAULT 0"},
-    {8, "ALTER TABLE state ADD last_command INTEGER DEFAULT 0"},
-    {8, StateTable::kCreateReigns},
-    {9, DentryTable::kCreateByInode},
-    {10, InodeRangeTable::kCreate},
-    {11, StripeTable::kCreate},
-    {11, "ALTER TABLE chunk ADD origin INTEGER DEFAULT 0"},
-    {11, "ALTER TABLE chunk ADD origin_to INTEGER DEFAULT 0"},
-    {11, "ALTER TABLE chunk ADD kept INTEGER DEFAULT 0"},
-    {11, "ALTER TABLE inode ADD born INTEGER DEFAULT 0"},
-    {11, "ALTER TABLE dentry ADD born INTEGER DEFAULT 0"},
-    {11, "ALTER TABLE xattr ADD born INTEGER DEFAULT 0"},
-    {11, "ALTER TABLE inline_data ADD born INTEGER DEFAULT 0"},
-    // A file may have left the directory in which it got a name last.
-    {11,
-     "UPDATE inode SET parent=(SELECT min(parent) FROM dentry d WHERE d.ino=inode.ino)"
-     " WHERE nlink>0 AND (mode>>12)<>4 AND NOT EXISTS"
-     " (SELECT 1 FROM dentry d INDEXED BY dentry_ino WHERE d.ino=inode.ino"
-     " AND d.parent=inode.parent)"},
-    {11, TreeTable::kCreate},  // TreeTable::count_all() fills it
-    {11, RuleTable::kCreate},
-    {11, TrashTable::kCreate},
-    {11, SnapshotTable::kCreate},
-    {11, History::kCreate},
-    {12, "ALTER TABLE session ADD credential INTEGER DEFAULT 0"},
-    {12, CredentialTable::kCreate},
-    {12, AuditTable::kCreate},
-};
 
 // Table and what its rows are ordered by.
 struct TableOrder {

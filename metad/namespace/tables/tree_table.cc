@@ -228,16 +228,4 @@ void TreeTable::write() {
         sums == Sums() ? delete_.run(dir) : replace_.run(dir, sums.files, sums.dirs, sums.bytes);
 }
 
-void TreeTable::count_all() {
-    {
-        Statement all(db_, "SELECT * FROM inode");
-        for (Statement::Cursor cursor = all.start(); cursor.next();) {
-            const InodeRow row = InodeTable::read(cursor, 0);
-            charge(nullptr, &row);
-        }
-    }
-    charged_.clear();
-    write();
-}
-
 }  // namespace lumeofs::metad

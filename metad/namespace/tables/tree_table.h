@@ -63,7 +63,6 @@ public:
     // The directories and owners that were charged since the last call.
     std::set<InodeId> take_charged() { return std::exchange(charged_, {}); }
     void write();
-    void count_all();  // for a database that had no sums
 
     // Reads the directories above those that were charged. Afterwards, reads change nothing here.
     void carry_up();
