@@ -225,7 +225,9 @@ void Space::reserve(const JobPtr& job) {
         }
         zero_ranges(job, chunk);
     };
-    if (job->has(kFallocateZeroRange)) return leave_out(std::vector<DataRange>());
+    const bool is_empty =
+        job->from >= held.size && !chunk->to_read().reached && chunk->grant.origin == 0;
+    if (is_empty || job->has(kFallocateZeroRange)) return leave_out(std::vector<DataRange>());
     chunks_.extents(job->inode->ino, chunk, {job->in_chunk(), true}, leave_out);
 }
 

@@ -9,7 +9,7 @@
 //
 // At the chunkds a reservation is a write of zeros that takes space. It sets its blocks outright,
 // and is settled and copied as any write is [60 reserved on some members]. So the holes of a range
-// are asked for first. single-thread: the loop.
+// are asked for first, unless its chunk is still empty. single-thread: the loop.
 #pragma once
 
 #include "client/coherence/flusher.h"
