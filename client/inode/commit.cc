@@ -71,8 +71,8 @@ Commit begin_size_commit(Inode& inode, uint64_t covered, Nanos now) {
     op.data_pending |= partial;
     op.moved_out = held.moving.under_way && !partial;
     op.cut = cuts;
-    // After an announcement, overwrites may overtake any later commit (A5).
-    op.appends = op.size > held.attr.size && !held.wrote_below_end && !held.announced;
+    // A9. After an announcement, overwrites may overtake any later commit (A5).
+    op.appends = !held.wrote_below_end && !held.announced && !op.partial_lease;
     changes.chunks.put(&op, most);
     return commit;
 }

@@ -41,11 +41,31 @@ TEST_CASE_FIXTURE(GrowingFile, "appends are counted, also across a change of the
     const Attr before = observe().second;
     for (int round = 0; round < 5; ++round) {
         write(size(), 100);
+        if (round == 3)
+            REQUIRE(writer.punch(writing, kFallocateKeepSize, size(), kMaxIoBytes).is_ok());
         if (round % 2 == 0) REQUIRE(writer.fsync(writing).is_ok());
         const Attr now = observe().second;
         CHECK(now.data_version > before.data_version);
         CHECK(has_only_grown(before, now));
     }
+}
+
+TEST_CASE_FIXTURE(GrowingFile,
+                  "an overwrite of bytes whose commit is under way is no append (A9)") {
+    const uint64_t end = size();
+    write(end, 400);
+    bool is_sent = false, is_synced = false;
+    cluster.traffic.swallow = [&](const wire::MutationT& mutation) {
+        return mutation.op.AsCommitWrite() != nullptr && !std::exchange(is_sent, true);
+    };
+    writer.vfs->fsync(writer.caller, writing, false, [&](const Status&) { is_synced = true; });
+    REQUIRE(cluster.run_until([&] { return cluster.committed(ino).size == end + 400; }));
+    const wire::AttrT before = cluster.committed(ino);
+    REQUIRE(!is_synced);
+    write(end + 200, 400);
+    REQUIRE(writer.fsync(writing).is_ok());
+    const wire::AttrT after = cluster.committed(ino);
+    CHECK(after.data_version - before.data_version > after.appends - before.appends);
 }
 
 TEST_CASE_FIXTURE(GrowingFile, "a file that has only grown by the count has its earlier bytes") {

@@ -53,6 +53,7 @@ Traffic::Asked Traffic::on_request(const Frame& frame) {
     if (is(asked, Method::query)) ++queries;
     if (is(asked, Method::session)) count_session_request(frame, &asked);
     if (is(asked, Method::write_chunk)) count_write(frame, &asked);
+    if (is(asked, Method::chunk_extents)) ++extent_queries;
     if (is(asked, Method::read_chunk)) {
         ++chunk_reads;
         asked.primary = wire::decode<wire::ReadChunk>(frame.body)->grant->members[0];

@@ -53,7 +53,7 @@ public:
     // recalls.
     uint64_t mutations = 0, queries = 0, session_requests = 0;
     uint64_t to_metads() const { return mutations + queries + session_requests; }
-    uint64_t chunk_reads = 0;
+    uint64_t chunk_reads = 0, extent_queries = 0;
     uint64_t body_bytes = 0;  // of all requests and answers
     uint64_t repeats = 0;     // of writes to chunkds
     uint64_t attaches = 0;    // pieces

@@ -146,6 +146,21 @@ TEST_CASE("space behind the end counts, and serves a later opener of a full clus
     }
 }
 
+TEST_CASE("a reservation asks for holes only once its chunk has been written") {
+    constexpr uint64_t kLength = 5 * kBlockSize;
+    Cluster cluster;
+    TestClient a(cluster);
+    a.start();
+    const Opened file = *a.create("f");
+    REQUIRE(a.punch(file.handle, kFallocateKeepSize, 0, kLength).is_ok());
+    CHECK(cluster.traffic.extent_queries == 0);
+    REQUIRE(a.write(file.handle, 0, pattern(1, kLength - 100)).is_ok());
+    REQUIRE(a.punch(file.handle, kFallocateKeepSize, 0, 2 * kLength).is_ok());
+    CHECK(cluster.traffic.extent_queries == 1);
+    CHECK(*a.read(file.handle, 0, 2 * kLength) == pattern(1, kLength - 100));
+    CHECK(cluster.committed(file.attr.ino).allocated == 2 * kLength);
+}
+
 TEST_CASE("a hole takes as long however large it is") {
     Cluster cluster;
     TestClient client(cluster);
