@@ -171,9 +171,20 @@ TEST_CASE_FIXTURE(LendingCluster, "quota loans: the leader decides moves between
     const InodeId inside = fresh(sole), outside = sole.mkdir(kRootInode, "outside")->ino;
     REQUIRE(sole.file(inside, "small", 1).is_ok());
     const InodeId large = *sole.file(outside, "large", 100);
+    const InodeId fitting = *sole.file(outside, "fitting", 9);
     REQUIRE(sole.logged() > 0);
-    SUBCASE("rename") { CHECK(sole.rename(outside, "large", inside, "x").code() == Errc::dquot); }
-    SUBCASE("chgrp") { CHECK(sole.set_mode(large, 0644, 60).code() == Errc::dquot); }
+    SUBCASE("rename") {
+        CHECK(sole.rename(outside, "large", inside, "x").code() == Errc::dquot);
+        CHECK(sole.rename(outside, "fitting", inside, "x").is_ok());
+        CHECK(sole.sync_all().is_ok());
+        CHECK(used().bytes == 10);
+    }
+    SUBCASE("chgrp") {
+        CHECK(sole.set_mode(large, 0644, 60).code() == Errc::dquot);
+        CHECK(sole.set_mode(fitting, 0644, 60).is_ok());
+        CHECK(sole.sync_all().is_ok());
+        CHECK(cluster.leading().state().inode(fitting).value().gid == 60);
+    }
 }
 
 TEST_CASE_FIXTURE(LendingCluster, "quota loans: root unpacks a user's files from memory") {
