@@ -102,6 +102,17 @@ public:
     // Turns until `done` or the time is over; true if `done`.
     bool run_until(const std::function<bool()>& done, Nanos limit = 600 * kSecond);
     void run_for(Nanos time) { world.run_until(world.now() + time); }
+    // As run_until, in steps of time: for conditions that are costly or run the cluster themselves.
+    bool eventually(const std::function<bool()>& holds, std::optional<Nanos> limit = {}) {
+        const Nanos end = now() + limit.value_or(polling.limit);
+        for (; !holds(); run_for(polling.step)) {
+            if (now() >= end) return false;
+        }
+        return true;
+    }
+    struct Polling {
+        Nanos limit = kMinute, step = kSecond / 2;
+    } polling;
 
     // --- metads and chunkds, from 0 on
     const std::vector<std::string>& metads() const { return metads_; }  // addresses

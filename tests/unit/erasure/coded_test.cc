@@ -24,6 +24,7 @@ Bytes noise(uint64_t seed, uint64_t size) {
 struct Coded {
     Coded(size_t chunkds, const std::string& policy, size_t metads = 1)
         : cluster(1, metads, chunkds), writer(cluster) {
+        cluster.polling = {2 * kMinute, kSecond / 10};
         writer.start();
         set_policy(policy);
     }
@@ -62,20 +63,13 @@ struct Coded {
         model->resize(std::max(model->size(), offset + bytes.size()));
         std::ranges::copy(bytes, &(*model)[offset]);
     }
-    // In steps of time: the condition may cost more than an event.
-    bool soon(const std::function<bool()>& is, Nanos limit = 120 * kSecond) {
-        for (const Nanos end = cluster.now() + limit; !is() && cluster.now() < end;) {
-            cluster.run_for(100 * kMillisecond);
-        }
-        return is();
-    }
     void await_rest() {
-        soon([this] { return lacking_shards(cluster.servers(), state()).empty(); });
+        cluster.eventually([this] { return lacking_shards(cluster.servers(), state()).empty(); });
         REQUIRE(lacking_shards(cluster.servers(), state()) == "");
         REQUIRE(wrong_shards(cluster.servers(), state()) == "");
     }
     metad::StripeRow coded(InodeId ino) {
-        REQUIRE(soon([&] { return row(ino).is_coded(); }));
+        REQUIRE(cluster.eventually([&] { return row(ino).is_coded(); }));
         await_rest();
         return *stripe(ino);
     }
@@ -125,7 +119,7 @@ struct Coded {
         return cluster.admin({"GET", "/cluster/health"}).json["problems"].compact();
     }
     bool tells(const std::string& text) {
-        return soon([&] { return problems().find(text) != std::string::npos; });
+        return cluster.eventually([&] { return problems().find(text) != std::string::npos; });
     }
 
     Cluster cluster;
@@ -139,7 +133,7 @@ TEST_CASE("a cold file is coded, and is read with any M nodes dead") {
         const Bytes bytes = noise(k, 3 * kMiB + 4321);
         const InodeId ino = c.written(bytes);
         const Stripe stripe = c.coded(ino);
-        CHECK(c.soon([&, width = k + m] { return c.objects() == width; }));
+        CHECK(c.cluster.eventually([&, width = k + m] { return c.objects() == width; }));
         CHECK(c.has(ino, bytes));
         for (uint32_t one = 0; one < k + m; ++one) {
             for (uint32_t other = one + m - 1; other < (m == 1 ? one + 1 : k + m); ++other) {
@@ -153,7 +147,7 @@ TEST_CASE("a cold file is coded, and is read with any M nodes dead") {
             c.writer
                 .status([&](StatusDone done) { c.writer.vfs->unlink({}, kRootInode, "f1", done); })
                 .is_ok());
-        CHECK(c.soon([&] { return c.objects() == 0; }));
+        CHECK(c.cluster.eventually([&] { return c.objects() == 0; }));
     }
 }
 
@@ -185,7 +179,7 @@ TEST_CASE("a reader that has the copies' grant goes on when they are gone") {
     REQUIRE(reader.read(handle, 0, 100).is_ok());
     c.set_policy("ec:2+1,cold=0");
     c.coded(ino);
-    REQUIRE(c.soon([&] { return c.objects() == 3; }));
+    REQUIRE(c.cluster.eventually([&] { return c.objects() == 3; }));
     CHECK(*reader.read(handle, 11 * kMiB, kMiB) == Bytes(bytes.end() - kMiB, bytes.end()));
 }
 
@@ -289,7 +283,7 @@ TEST_CASE("an older disk has another shard of the stripe: it goes, once K others
     for (NodeId emptied : {node, first.nodes[1]}) {
         const std::string path = "/nodes/" + emptied.to_string() + "/decommission";
         REQUIRE(c.cluster.admin({"POST", path}).is_ok());
-        REQUIRE(c.soon([&] { return c.store(emptied).chunk_count() == 0; }));
+        REQUIRE(c.cluster.eventually([&] { return c.store(emptied).chunk_count() == 0; }));
         REQUIRE(c.cluster.admin({"DELETE", path}).is_ok());
     }
     const Stripe second = *c.stripe(ino);
@@ -323,11 +317,12 @@ TEST_CASE("a node with shards is emptied before it is removed, and a rebalance f
     c.start(node);
     c.cluster.run_for(3 * kSecond);
     REQUIRE(c.cluster.admin({"POST", path + "/decommission"}).is_ok());
-    CHECK(c.soon([&] { return c.store(node).chunk_count() == 0; }));
+    CHECK(c.cluster.eventually([&] { return c.store(node).chunk_count() == 0; }));
     CHECK(c.cluster.admin({"GET", path + "/decommission-status"}).json["state"].text() == "done");
     REQUIRE(c.cluster.admin({"DELETE", path + "/decommission"}).is_ok());
     REQUIRE(c.cluster.admin({"POST", "/rebalance/start"}).is_ok());
-    CHECK(c.soon([&] { return c.state().stripes_of_node(node, {}, 100).size() == 6; }));
+    CHECK(
+        c.cluster.eventually([&] { return c.state().stripes_of_node(node, {}, 100).size() == 6; }));
     c.await_rest();
     for (uint64_t i = 0; i < 8; ++i) CHECK(c.has(files[i], noise(i, kMiB)));
     const Json repair =
@@ -353,7 +348,7 @@ TEST_CASE("writes and cuts make a coded chunk replicated, and it is coded again"
     c.overwrite(ino, &bytes, kMiB, noise(3, 100));
     c.coded(ino);
     CHECK(c.has(ino, bytes));
-    CHECK(c.soon([&] { return c.objects() == 3; }));
+    CHECK(c.cluster.eventually([&] { return c.objects() == 3; }));
 }
 
 // CI interrupts a job at every fifth event, and the long tier at every one.
@@ -387,7 +382,7 @@ TEST_CASE("a kill between any two steps of a conversion leaves no damage") {
             step += step_distance();
         }
         CHECK(step > 20);
-        CHECK(c.soon([&] { return c.objects() == 0; }));
+        CHECK(c.cluster.eventually([&] { return c.objects() == 0; }));
     }
 }
 
@@ -416,7 +411,7 @@ TEST_CASE("a kill between any two steps of a move leaves no damage") {
         was_over = !c.stripe(ino)->joiner;
         c.cluster.servers().crash(*victims[turn % 3], true);
         c.cluster.servers().start(*victims[turn % 3]);
-        REQUIRE(c.soon(
+        REQUIRE(c.cluster.eventually(
             [&] { return !c.stripe(ino)->lies_on(old) && c.state().totals().garbage == 0; }));
         c.await_rest();
         REQUIRE(c.cluster.admin({"DELETE", path}).is_ok());
@@ -454,8 +449,8 @@ TEST_CASE("adopted metadata finds the shards that were made or moved since [18]"
     c.coded(made);
     const std::string path = "/nodes/" + stripe.nodes[0].to_string() + "/decommission";
     REQUIRE(c.cluster.admin({"POST", path}).is_ok());
-    REQUIRE(
-        c.soon([&] { return c.store(stripe.nodes[0]).chunk_count() == 0 && c.objects() == 6; }));
+    REQUIRE(c.cluster.eventually(
+        [&] { return c.store(stripe.nodes[0]).chunk_count() == 0 && c.objects() == 6; }));
     const Stripe now = *c.stripe(moved);
 
     put_back();
@@ -477,13 +472,13 @@ TEST_CASE("adopted metadata keeps the shard of a move that it saw begin [18]") {
     REQUIRE(c.cluster.admin({"POST", path}).is_ok());
     REQUIRE(c.cluster.run_until([&] { return bool(c.stripe(ino)->joiner); }));
     const auto put_back = c.cluster.metads_of_now();
-    REQUIRE(c.soon([&] { return c.store(stripe.nodes[0]).chunk_count() == 0; }));
+    REQUIRE(c.cluster.eventually([&] { return c.store(stripe.nodes[0]).chunk_count() == 0; }));
 
     c.kill(stripe.nodes[1]);
     put_back();
     c.cluster.run_for(10 * kSecond);
     REQUIRE(c.cluster.admin({"POST", "/raft/adopt", {{"lost", true}}}).is_ok());
-    REQUIRE(c.soon([&] { return !c.stripe(ino)->lies_on(stripe.nodes[0]); }));
+    REQUIRE(c.cluster.eventually([&] { return !c.stripe(ino)->lies_on(stripe.nodes[0]); }));
     CHECK(c.has(ino, bytes));
 }
 
@@ -498,16 +493,16 @@ TEST_CASE("the shard of a move that adopted metadata gives up is deleted") {
     const NodeId joiner = c.stripe(ino)->joiner;
     const auto put_back = c.cluster.metads_of_now();
     const auto old_disk = c.process(stripe.nodes[0]).disk->image();
-    REQUIRE(c.soon([&] { return c.store(stripe.nodes[0]).chunk_count() == 0; }));
+    REQUIRE(c.cluster.eventually([&] { return c.store(stripe.nodes[0]).chunk_count() == 0; }));
     c.kill(stripe.nodes[0]);
     put_back();
     c.process(stripe.nodes[0]).disk->restore(*old_disk);
     c.start(stripe.nodes[0]);
     c.cluster.run_for(10 * kSecond);
     REQUIRE(c.cluster.admin({"POST", "/raft/adopt", {{"lost", true}}}).is_ok());
-    REQUIRE(c.soon([&] { return c.cluster.admin({"DELETE", path}).is_ok(); }));
-    REQUIRE(c.soon([&] { return !c.stripe(ino)->joiner; }));
-    CHECK(c.soon([&] { return !c.store(joiner).has(stripe.id); }));
+    REQUIRE(c.cluster.eventually([&] { return c.cluster.admin({"DELETE", path}).is_ok(); }));
+    REQUIRE(c.cluster.eventually([&] { return !c.stripe(ino)->joiner; }));
+    CHECK(c.cluster.eventually([&] { return !c.store(joiner).has(stripe.id); }));
     CHECK(c.stripe(ino)->nodes == stripe.nodes);
     c.await_rest();
     CHECK(c.has(ino, bytes));
@@ -546,14 +541,14 @@ TEST_CASE("chunks follow a changed number of copies, also when the policy is rem
     const InodeId ino = c.written(bytes);
     for (size_t copies : {5, 2}) {
         c.set_policy("replica:" + std::to_string(copies));
-        CHECK(c.soon([&] { return c.row(ino).members.size() == copies; }));
+        CHECK(c.cluster.eventually([&] { return c.row(ino).members.size() == copies; }));
     }
     REQUIRE(c.writer
                 .status([&](StatusDone done) {
                     c.writer.vfs->removexattr({}, kRootInode, "lumeofs.policy", done);
                 })
                 .is_ok());
-    CHECK(c.soon([&] { return c.row(ino).members.size() == 3; }));
+    CHECK(c.cluster.eventually([&] { return c.row(ino).members.size() == 3; }));
     CHECK(c.has(ino, bytes));
 }
 

@@ -25,14 +25,6 @@ struct Site : Cluster {
     }
     bool may_stop(const std::string& node) { return get("/nodes/" + node)["safe_to_stop"].flag(); }
 
-    // For conditions that run the cluster themselves.
-    bool eventually(const std::function<bool()>& holds) {
-        for (const Nanos end = now() + kMinute; now() < end; run_for(kSecond / 2)) {
-            if (holds()) return true;
-        }
-        return false;
-    }
-
     void restart_chunkd(size_t i, std::function<void(chunkd::ChunkdConfig&)> configure) {
         kill_chunkd(i);
         servers().chunkd(i).configure = std::move(configure);

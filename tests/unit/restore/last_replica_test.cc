@@ -26,7 +26,8 @@ struct FormerMember : RestoredCluster {
         file = put("file", pattern(1, kSize));
         former = row().members.back();
         cluster.kill_chunkd(index_of(former));
-        REQUIRE(soon([&] { return row().members.size() == 3 && is_remembered(); }, 30 * kMinute));
+        REQUIRE(cluster.eventually([&] { return row().members.size() == 3 && is_remembered(); },
+                                   30 * kMinute));
     }
 
     static size_t index_of(NodeId node) { return node.value - Cluster::chunkd_id(0); }
@@ -47,7 +48,7 @@ struct FormerMember : RestoredCluster {
         REQUIRE(user.truncate(file, kSize + ++marks).is_ok());
     }
     void remove_former() {
-        REQUIRE(soon([this] {
+        REQUIRE(cluster.eventually([this] {
             return cluster
                 .admin({"DELETE", "/nodes/" + former.to_string(), {{"lost", true}, {"chunks", 1}}})
                 .is_ok();
@@ -55,7 +56,8 @@ struct FormerMember : RestoredCluster {
     }
     void check_data_returns() {
         cluster.start_chunkd(index_of(former));
-        REQUIRE(soon([&] { return std::ranges::count(row().members, former) != 0; }, 30 * kMinute));
+        REQUIRE(cluster.eventually([&] { return std::ranges::count(row().members, former) != 0; },
+                                   30 * kMinute));
         Namer reader(cluster, 9);
         CHECK(*reader.read(reader.open(file, 0)->handle, 0, kSize) == pattern(1, kSize));
     }
@@ -138,15 +140,15 @@ TEST_CASE("last replica: a removed server is forgotten after the members have re
     site.delay_reports();
     site.restart_metad();
     site.remove_former();
-    CHECK(!site.soon([&] { return !site.is_remembered(); }));
+    CHECK(!site.cluster.eventually([&] { return !site.is_remembered(); }));
     site.cluster.network.inspect = nullptr;
-    CHECK(site.soon([&] { return !site.is_remembered(); }));
+    CHECK(site.cluster.eventually([&] { return !site.is_remembered(); }));
 }
 
 TEST_CASE("a readmitted server loses its surplus replica, also if the file is deleted meanwhile") {
     FormerMember site;
     site.remove_former();
-    REQUIRE(site.soon([&] { return !site.is_remembered(); }));
+    REQUIRE(site.cluster.eventually([&] { return !site.is_remembered(); }));
     site.await_deletions();
     const size_t server = FormerMember::index_of(site.former);
     const auto has_replica = [&, chunk = site.row().id] {
@@ -158,7 +160,7 @@ TEST_CASE("a readmitted server loses its surplus replica, also if the file is de
     REQUIRE(has_replica());
     SUBCASE("kept") {}
     SUBCASE("deleted") { REQUIRE(site.user.unlink(kRootInode, "file").is_ok()); }
-    CHECK(site.soon([&] { return !has_replica(); }, 5 * kMinute));
+    CHECK(site.cluster.eventually([&] { return !has_replica(); }, 5 * kMinute));
 }
 
 TEST_CASE("a chunkd reports again if the leader fails before it has answered a heartbeat") {
@@ -177,7 +179,7 @@ TEST_CASE("a chunkd reports again if the leader fails before it has answered a h
     REQUIRE(has_reported());
     site.restart_metad();
     site.cluster.network.inspect = nullptr;
-    CHECK(site.soon(has_reported));
+    CHECK(site.cluster.eventually(has_reported));
 }
 
 }  // namespace lumeofs::client_test

@@ -41,7 +41,7 @@ TEST_CASE(
     MirroredSite& b = sites.b;
     const metad::ChunkRow lost = sites.coded_file();
     b.lose_replicas(lost.stripe->id, {0, 1});
-    REQUIRE(b.soon([&] { return b.reports("CHUNKS_LOST"); }));
+    REQUIRE(b.cluster.eventually([&] { return b.reports("CHUNKS_LOST"); }));
     CHECK(b.command("switch").error_text().starts_with("this site has lost data"));
     sites.mirror_until([&] { return b.state().chunk_at(lost.owner, 0).value().id != lost.id; });
     CHECK(b.has("large", *sites.a.get("large")));
@@ -110,8 +110,8 @@ TEST_CASE("mirror: the many shards of a dead chunkd hold up neither a switch nor
     shards.reported(nothing);
     CHECK(b.command("switch").error_text() == "");
     b.lose_replicas(stripe, {1});
-    CHECK(
-        b.soon([&] { return shards.lacks(stripe, NodeId{Cluster::chunkd_id(1)}); }, 20 * kSecond));
+    CHECK(b.cluster.eventually([&] { return shards.lacks(stripe, NodeId{Cluster::chunkd_id(1)}); },
+                               20 * kSecond));
 }
 
 TEST_CASE("mirror: a switch does not wait for another volume") {

@@ -129,7 +129,7 @@ TEST_CASE("mirror: a full primary frees the snapshot of a stalled mirror") {
     for (uint64_t at = 0; a.user.write(filler->handle, at, Bytes(1 << 20, 1)).is_ok() &&
                           a.user.fsync(filler->handle).is_ok();)
         at += 1 << 20;
-    REQUIRE(a.soon([&] { return a.state().snapshot_count() == 0; }));
+    REQUIRE(a.cluster.eventually([&] { return a.state().snapshot_count() == 0; }));
     ignore(a.user.close(filler->handle), "its last write has failed");
     a.cluster.empty_disks();
     REQUIRE(a.user.unlink(kRootInode, "filler").is_ok());
@@ -178,7 +178,7 @@ TEST_CASE("mirror: the daemon notices that its volume was deleted, but outlasts 
     SitePair sites;
     MirroredSite& b = sites.b;
     b.order({"POST", "/volumes", {{"name", "v"}}});
-    REQUIRE(b.soon([&] { return b.order({"GET", "/volumes/v"})["settled"].flag(); }));
+    REQUIRE(b.cluster.eventually([&] { return b.order({"GET", "/volumes/v"})["settled"].flag(); }));
     ClientOptions options = b.options();
     options.volume = "v";
     TestClient host(b.cluster, 9);

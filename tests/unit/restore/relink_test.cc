@@ -15,7 +15,8 @@ void encode(RestoredCluster& site, InodeId ino) {
     const std::string policy = "ec:2+1,cold=0";
     REQUIRE(
         site.user.set_xattr(ino, "lumeofs.policy", Bytes(policy.begin(), policy.end())).is_ok());
-    REQUIRE(site.soon([&] { return site.state().chunk_at(ino, 0).value().is_coded(); }));
+    REQUIRE(
+        site.cluster.eventually([&] { return site.state().chunk_at(ino, 0).value().is_coded(); }));
 }
 
 // The backup has the file's chunk, but none of its writes. Afterwards only its shards are left.
@@ -67,7 +68,7 @@ void restore_after_rotation() {
     CHECK(site.state().chunk_at(site.user.lookup("database")->ino, 0).value().family == ChunkId{1});
     site.put("mailbox", {1}, kFileBytes + 100);
     CHECK(*site.get("mailbox", kFileBytes, 100) == Bytes(100));
-    CHECK(site.soon([&] { return !site.reports("CHUNKS_LOST"); }, 10 * kSecond));
+    CHECK(site.cluster.eventually([&] { return !site.reports("CHUNKS_LOST"); }, 10 * kSecond));
 }
 
 void restore_deleted_files() {
@@ -217,7 +218,8 @@ TEST_CASE("restore: a chunk whose replicas have all moved is found when its chun
     for (const NodeId node : holders) site.cluster.kill_chunkd(node.value - Cluster::chunkd_id(0));
     site.restore(backup);
     for (const NodeId node : holders) site.cluster.start_chunkd(node.value - Cluster::chunkd_id(0));
-    REQUIRE(site.soon([&] { return std::ranges::is_permutation(members(), holders); }));
+    REQUIRE(
+        site.cluster.eventually([&] { return std::ranges::is_permutation(members(), holders); }));
     CHECK(site.has("file", version(1)));
 }
 

@@ -11,7 +11,9 @@ namespace lumeofs::client_test {
 
 struct RestoredCluster {
     explicit RestoredCluster(uint64_t seed = 1, size_t chunkds = 3, size_t metads = 1)
-        : cluster(seed, metads, chunkds) {}
+        : cluster(seed, metads, chunkds) {
+        cluster.polling = {2 * kMinute, kSecond / 4};
+    }
 
     metad::StateMachine& state() { return cluster.leading().state(); }
     void check_tables() {
@@ -21,11 +23,6 @@ struct RestoredCluster {
         const ApiAnswer answer = cluster.admin(request);
         REQUIRE_MESSAGE(answer.is_ok(), request.path, ": ", answer.error_text());
         return answer.json;
-    }
-    bool soon(const std::function<bool()>& is_true, Nanos limit = 2 * kMinute) {
-        for (const Nanos end = cluster.now() + limit; !is_true() && cluster.now() < end;)
-            cluster.run_for(kSecond / 4);
-        return is_true();
     }
 
     InodeId put(const std::string& name, const Bytes& bytes, uint64_t offset = 0) {
@@ -69,7 +66,8 @@ struct RestoredCluster {
     }
     void drain(NodeId node) {
         order({"POST", "/nodes/" + node.to_string() + "/decommission"});
-        REQUIRE(soon([&] { return state().chunks_of_node(node, {}, 1).empty(); }, 5 * kMinute));
+        REQUIRE(cluster.eventually([&] { return state().chunks_of_node(node, {}, 1).empty(); },
+                                   5 * kMinute));
     }
     void restart_metad() {
         cluster.kill_metad(0);
@@ -81,7 +79,7 @@ struct RestoredCluster {
     }
     // Until the chunkds have moved all deleted chunks to their trash.
     void await_deletions() {
-        REQUIRE(soon([this] {
+        REQUIRE(cluster.eventually([this] {
             return state().orphans({}, 1).empty() && !state().cleanup_pending() &&
                    state().totals().garbage == 0;
         }));
@@ -90,13 +88,13 @@ struct RestoredCluster {
     void empty_trash() {
         await_deletions();
         order({"POST", "/gc/run", {{"now", true}}});
-        REQUIRE(soon([this] {
+        REQUIRE(cluster.eventually([this] {
             return order({"GET", "/gc/status"})["copies_waiting"].number() == 0;
         }));
     }
     void begin_restore(const std::function<void()>& backup) {
         backup();
-        REQUIRE(soon([this] {
+        REQUIRE(cluster.eventually([this] {
             return cluster.admin({"POST", "/raft/adopt", {{"lost", true}}}).is_ok();
         }));
     }
@@ -105,7 +103,7 @@ struct RestoredCluster {
                std::string::npos;
     }
     void await_restore() {
-        REQUIRE(soon([this] {
+        REQUIRE(cluster.eventually([this] {
             return state().cluster().generation > 0 && !reports("METADATA_OLD") &&
                    order({"GET", "/gc/unknown"})["state"].text() == "done";
         }));

@@ -64,7 +64,7 @@ TEST_CASE("review: files that are written as soon as possible stay listed under 
     CHECK(site.reports("CHUNKS_NEWER"));
 
     site.order({"DELETE", "/backup/newer"});
-    CHECK(site.soon(
+    CHECK(site.cluster.eventually(
         [&] { return metad::record::FilePage::load_all(site.state().records()).empty(); }));
     CHECK(!site.reports("CHUNKS_NEWER"));
 }
@@ -77,18 +77,18 @@ TEST_CASE("review: status reports unreferenced replicas until they are freed") {
     site.cluster.run_for(3 * kSecond);
     site.begin_restore(backup);
     const auto is_reported = [&] { return site.reports("3 unreferenced replicas"); };
-    CHECK(site.soon(is_reported));
+    CHECK(site.cluster.eventually(is_reported));
     const uint64_t generation = site.state().cluster().generation;
-    REQUIRE(site.soon([&] {
+    REQUIRE(site.cluster.eventually([&] {
         return metad::record::RestoreReviewed::exists(site.state().records(), generation);
     }));
     site.restart_metad();
-    CHECK(site.soon(is_reported));
+    CHECK(site.cluster.eventually(is_reported));
     site.await_restore();
     site.order({"DELETE", "/gc/unknown", {{"copies", 3}}});
     CHECK(!site.reports("CHUNKS_UNKNOWN"));
     // No leader lists them again.
-    CHECK(site.soon(
+    CHECK(site.cluster.eventually(
         [&] { return metad::record::UnknownFreed::exists(site.state().records(), generation); }));
 }
 
@@ -102,13 +102,14 @@ TEST_CASE("review: lost chunks are named by every file and snapshot that has the
     const auto backup = site.backup();
     REQUIRE(site.user.unlink(kRootInode, "both").is_ok());
     for (const char* name : {"monday", "tuesday"}) site.snapshot("DELETE", name);
-    REQUIRE(site.soon([&] { return site.state().totals().chunks == 0; }));
+    REQUIRE(site.cluster.eventually([&] { return site.state().totals().chunks == 0; }));
     site.empty_trash();
     site.restore(backup);
-    REQUIRE(site.soon([&] { return site.reports("2 chunks with no complete replica"); }));
+    REQUIRE(
+        site.cluster.eventually([&] { return site.reports("2 chunks with no complete replica"); }));
     for (const char* path :
          {"\"/both", "/.snap/monday/both", "/.snap/tuesday/both", "/.snap/monday/deleted"})
-        CHECK_MESSAGE(site.soon([&] { return site.reports(path); }, 10 * kSecond),
+        CHECK_MESSAGE(site.cluster.eventually([&] { return site.reports(path); }, 10 * kSecond),
                       std::string(path));
     CHECK(!site.reports("a clone or a snapshot"));
     Listed paths;

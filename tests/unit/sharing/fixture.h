@@ -23,6 +23,7 @@ inline Bytes random_bytes(uint64_t seed, uint64_t size) {
 struct Image {
     explicit Image(size_t chunkds, uint64_t size = kImageSize)
         : cluster(1, 1, chunkds), client(cluster), bytes(random_bytes(1, size)) {
+        cluster.polling.limit = 5 * kMinute;
         client.start();
         ino = client.written("image", {});
         REQUIRE(write(0, Bytes(bytes)).is_ok());
@@ -41,7 +42,7 @@ struct Image {
     void remove(NodeId node) {
         const ApiRequest request{
             "DELETE", "/nodes/" + node.to_string(), {{"lost", true}, {"chunks", 1}}};
-        REQUIRE(soon([&] { return cluster.admin(request).is_ok(); }));
+        REQUIRE(cluster.eventually([&] { return cluster.admin(request).is_ok(); }));
     }
     void set_policy(const std::string& text, InodeId of = kRootInode) {
         const auto call = [&](const StatusDone& done) {
@@ -50,15 +51,9 @@ struct Image {
         REQUIRE(client.status(call).is_ok());
     }
 
-    bool soon(const std::function<bool()>& is) {
-        for (const Nanos end = cluster.now() + 5 * kMinute; cluster.now() < end;
-             cluster.run_for(kSecond / 2)) {
-            if (is()) return true;
-        }
-        return false;
-    }
     void await_all(const std::function<bool(const metad::ChunkRow&)>& is) {
-        REQUIRE(soon([&] { return std::ranges::all_of(state().chunks({}, UINT32_MAX), is); }));
+        REQUIRE(cluster.eventually(
+            [&] { return std::ranges::all_of(state().chunks({}, UINT32_MAX), is); }));
     }
     void await_without(NodeId node) {
         await_all([node](const metad::ChunkRow& one) {

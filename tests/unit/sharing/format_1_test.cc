@@ -156,7 +156,7 @@ TEST_CASE("format 1: no hole is punched before the upgrade") {
     f.cluster.run_for(80 * kSecond);
     CHECK(disk.used_bytes() >= before);
     f.upgrade();
-    CHECK(f.soon([&] { return disk.used_bytes() < before - kChunkSize / 2; }));
+    CHECK(f.cluster.eventually([&] { return disk.used_bytes() < before - kChunkSize / 2; }));
 }
 
 }  // namespace

@@ -20,7 +20,7 @@ void append_during(Image& f, const Task& trouble) {
     const auto synced = std::make_shared<std::optional<Status>>();
     f.client.vfs->fsync({}, handle, false, [synced](const Status& status) { *synced = status; });
     trouble();
-    REQUIRE(f.soon([&] { return synced->has_value(); }));
+    REQUIRE(f.cluster.eventually([&] { return synced->has_value(); }));
     CHECK(synced->value_or(Status(Errc::timeout)).is_ok());
     REQUIRE(f.client.close(handle).is_ok());
 }
@@ -44,7 +44,7 @@ TEST_CASE("lost block: a returning holder restores what the rebuilt shard lacks"
     f.await_without(holders[2]);
     CHECK(f.read({"image"}, 0, 1).code() == Errc::io);
     f.start(holders[2]);
-    REQUIRE(f.soon([&] { return f.state().totals().garbage == 0; }));
+    REQUIRE(f.cluster.eventually([&] { return f.state().totals().garbage == 0; }));
     f.check();
 }
 

@@ -140,7 +140,7 @@ TEST_CASE("space: versions stay shared on a disk that was rolled back") {
         return f.process(node).chunkd->store() && f.store(node).doubt(newest) != store::Doubt::none;
     };
     REQUIRE(f.cluster.run_until(is_doubted, kMinute));
-    REQUIRE(f.soon([&] { return !is_doubted(); }));
+    REQUIRE(f.cluster.eventually([&] { return !is_doubted(); }));
     f.cluster.run_for(30 * kSecond);
     REQUIRE(f.store(node).checkpoint_now().is_ok());  // units in the log do not count
     CHECK(f.used() == before);
@@ -178,10 +178,10 @@ TEST_CASE("space: versions share the repair of data that was damaged in all of t
     f.cluster.run_for(3 * kSecond);
     REQUIRE(!f.store(node).scrub(UINT32_MAX).empty());
     const uint64_t scrubbed = f.store(node).stats().blocking_calls;
-    REQUIRE(f.soon([&] { return f.store(node).quarantine().empty(); }));
+    REQUIRE(f.cluster.eventually([&] { return f.store(node).quarantine().empty(); }));
     if (!is_coded && step > 1) CHECK(f.store(node).stats().blocking_calls == scrubbed);
     if (step > 1) REQUIRE(f.store(node).scrub(UINT32_MAX).empty());
-    REQUIRE(f.soon([&] { return f.store(node).scrub(UINT32_MAX).empty(); }));
+    REQUIRE(f.cluster.eventually([&] { return f.store(node).scrub(UINT32_MAX).empty(); }));
     REQUIRE(f.store(node).checkpoint_now().is_ok());
     CHECK(f.used() <= before * 11 / 10);
     f.kill(f.row().holders()[0]);

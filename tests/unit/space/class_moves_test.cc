@@ -21,6 +21,7 @@ struct Tiers : Cluster {
                    .alike = true,
                    .with_flash = with_flash},
                   2) {
+        polling = {3 * kMinute, kSecond / 10};
         mount.start();
         run_for(3 * kSecond);
     }
@@ -76,16 +77,12 @@ struct Tiers : Cluster {
         }
         return fmt::format("{}", fmt::join(found, " "));
     }
-    bool soon(const std::function<bool()>& holds, Nanos limit = 3 * kMinute) {
-        for (const Nanos end = now() + limit; !holds() && now() < end;) run_for(kSecond / 10);
-        return holds();
-    }
     void await(const std::string& letters) {
-        soon([&] { return disks() == letters; });
+        eventually([&] { return disks() == letters; });
         REQUIRE(disks() == letters);
     }
     void check_settled() {
-        CHECK(soon([&] { return state().due_counts().empty() && !state().can_walk(); }));
+        CHECK(eventually([&] { return state().due_counts().empty() && !state().can_walk(); }));
         TestClient reader(*this, 99);
         reader.start();
         for (const auto& file : files) {
@@ -107,7 +104,7 @@ TEST_CASE("classes: new chunks, spares and repaired replicas start on their clas
         for (int i = 0; i < 12; ++i) CHECK(c.disks(c.add_file()) == std::string(3, name[0]));
     }
     c.await("sss");
-    REQUIRE(c.soon([&] { return c.state().due_counts().empty(); }));
+    REQUIRE(c.eventually([&] { return c.state().due_counts().empty(); }));
     c.run_for(70 * kSecond);  // the former members delete their replicas
     const uint64_t moved = c.leader_memory().chunkds.class_moves.moved_bytes;
     c.kill_chunkd(0);
@@ -126,10 +123,10 @@ TEST_CASE("classes: a changed policy moves shared chunks, also across an electio
     }
     const uint64_t before = live_bytes(c.servers(), c.state());
     c.set_policy("replica:3@ssd");
-    REQUIRE(c.soon([&] { return c.leader_memory().chunkds.class_moves.due > 0; }));
+    REQUIRE(c.eventually([&] { return c.leader_memory().chunkds.class_moves.due > 0; }));
     SUBCASE("one leader") {}
     SUBCASE("two leaders") { c.change_leader(); }
-    CHECK(c.soon([&] {
+    CHECK(c.eventually([&] {
         REQUIRE(c.state().totals().under_replicated == 0);
         return c.disks() == "sss";
     }));
@@ -161,7 +158,7 @@ TEST_CASE("classes: moves show in the status at once, and are events only if the
     for (int i = 0; i < 10; ++i) c.add_file(1 << 20);
     REQUIRE(c.admin({"PUT", "/cluster/config/recovery_rate_mbps", {{"value", "1"}}}).is_ok());
     c.set_policy("replica:3@ssd");
-    CHECK(c.soon([&] { return shows_moves("/cluster/status"); }, 5 * kSecond));
+    CHECK(c.eventually([&] { return shows_moves("/cluster/status"); }, 5 * kSecond));
     c.await("sss");
     CHECK(!shows_moves("/events"));
     for (int i = 0; i < 70; ++i) c.add_file(1 << 20);
@@ -181,9 +178,9 @@ TEST_CASE("classes: idle data goes to the cold stage, and returns when it is wri
     for (int round = 0; round < 2; ++round) {
         c.run_for(3 * kSecond);
         CHECK(c.disks() == "sss");
-        CHECK(
-            c.soon([&] { return c.disks(large) == large_disks && c.disks(small) == small_disks; }));
-        CHECK(c.soon([&] { return c.state().due_counts().empty(); }));
+        CHECK(c.eventually(
+            [&] { return c.disks(large) == large_disks && c.disks(small) == small_disks; }));
+        CHECK(c.eventually([&] { return c.state().due_counts().empty(); }));
         for (const InodeId ino : {large, small}) c.write(ino, 100);
     }
     c.check_settled();
@@ -194,7 +191,7 @@ TEST_CASE("classes: coded chunks and those of deleted files follow, too") {
     c.set_policy("ec:2+1@hdd,cold=0");
     for (int i = 0; i < 3; ++i) {
         const InodeId ino = c.add_file(1 << 20);
-        REQUIRE(c.soon([&] { return c.state().chunk_at(ino, 0)->is_coded(); }));
+        REQUIRE(c.eventually([&] { return c.state().chunk_at(ino, 0)->is_coded(); }));
     }
     CHECK(c.disks() == "hhh");
     c.set_policy("ec:2+1@ssd,cold=0");
@@ -224,7 +221,8 @@ TEST_CASE("classes: redundancy comes first, and the data returns") {
         c.await("hss");
         recover = [&] { c.start_chunkd(0); };
     }
-    REQUIRE(c.soon([&] { return c.leader_memory().chunkds.class_moves.waiting.contains(kSsd); }));
+    REQUIRE(
+        c.eventually([&] { return c.leader_memory().chunkds.class_moves.waiting.contains(kSsd); }));
     CHECK(c.leader_memory().chunkds.class_moves.due == 0);
     recover();
     c.await("sss");
@@ -261,7 +259,7 @@ TEST_CASE("classes: the trash leaves flash that fills up, and a restored file re
     c.run_for(30 * kSecond);
     CHECK(disks() == "sss");
     c.limit_flash(1);
-    CHECK(c.soon([&] { return disks() == "hhh"; }));
+    CHECK(c.eventually([&] { return disks() == "hhh"; }));
     c.limit_flash(0);
     c.run_for(20 * kSecond);
     CHECK(disks() == "hhh");
@@ -299,7 +297,8 @@ TEST_CASE("classes: a displaced chunk returns although its report is lost") {
         REQUIRE(c.run_until([&] { return node.last_beat > displaced_at; }));
         c.change_leader();
     }
-    CHECK(c.soon([&] { return c.leader_memory().chunkds.class_moves.waiting.contains(kSsd); }));
+    CHECK(
+        c.eventually([&] { return c.leader_memory().chunkds.class_moves.waiting.contains(kSsd); }));
     c.limit_flash(0);
     c.await("sss");
     c.check_settled();
@@ -429,12 +428,12 @@ TEST_CASE_FIXTURE(ThreeZones, "background work: the zone check reads only crowde
     const uint64_t without_chunks = rows_of_zone_check();
     CHECK(without_chunks == 1);  // the index's counts
     kill_chunkd(1);
-    REQUIRE(soon([&] { return state().crowding().spreadable >= files.size(); }));
+    REQUIRE(eventually([&] { return state().crowding().spreadable >= files.size(); }));
     change_leader();
     run_for(10 * kSecond);
     CHECK(rows_of_zone_check() > files.size());
     start_chunkd(1);
-    CHECK(soon([&] { return state().crowding().spreadable == 0; }));
+    CHECK(eventually([&] { return state().crowding().spreadable == 0; }));
     change_leader();
     add_file();
     run_for(20 * kSecond);
@@ -524,7 +523,7 @@ TEST_CASE("background work: a large volume is rebalanced by the servers' totals"
     c.leader_memory().settings.counted_chunks_max = 0;
     REQUIRE(c.admin({"POST", "/rebalance/start"}).is_ok());
     const auto moved = [&] { return c.state().chunks_of_node(NodeId{14}, {}, 100).size(); };
-    CHECK(c.soon([&] { return moved() > 0; }, kSecond));
+    CHECK(c.eventually([&] { return moved() > 0; }, kSecond));
     c.run_for(5 * kMinute);
     CHECK(c.admin({"GET", "/rebalance/status"}).json["state"].text() == "done");
     CHECK(moved() >= 43);
