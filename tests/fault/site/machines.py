@@ -13,7 +13,7 @@ from pathlib import Path
 import gateways
 from bench.rig.network import CLONE_NEWNET, Namespace
 from bench.rig.sandbox import LIBC, checked, opened
-from lab import BUILD, ELECTION, METAD_NOT_READY, TOP, sh, until
+from lab import BUILD, ELECTION, METAD_NOT_READY, TOP, sh, until, wait_for_leader
 
 Host = runpy.run_path(f"{TOP}/tests/fault/hosts")["Host"]
 
@@ -97,7 +97,8 @@ class Machine:
         sh(f"ip -n {self.name} link set eth0 address 02:00:00:00:00:0{self.number}")
 
     def join(self):
-        token = until(lambda: sh("lumeofs token create --role chunkd")).split()[-1]
+        wait_for_leader()
+        token = sh("lumeofs token create --role chunkd").split()[-1]
         sh(f"""umask 077
                lumeofs join {token} --node {self.chunkd.node} --etc {self.etc} \
                    --address {self.chunkd.address} --data unused

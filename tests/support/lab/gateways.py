@@ -13,6 +13,7 @@ from typing import NamedTuple
 from urllib.parse import quote
 from xml.etree import ElementTree
 
+import polling
 from lab import sh, until
 
 Fields = Mapping[str, object] | None
@@ -94,6 +95,7 @@ class Client(NamedTuple):
 
     def call(self, method: str, path: str, body: bytes = b"", query: Fields = None,
              headers: Fields = None, expect: Iterable[int] = (200, 204)) -> Answer:
+        polling.check_request(method, path)
         with self.connect() as connection:
             connection.sendall(self.sign(method, path, len(body), query, headers) + body)
             with response_on(connection, method) as response:

@@ -18,6 +18,7 @@ import threading
 import time
 
 import leaks
+import polling
 
 CLONE_FILES = 0x400
 # Patterns for sh(retry_on=…). README.md says when each applies.
@@ -87,6 +88,7 @@ def search_for_secrets(search_data=True):
 
 def sh(command, sees="", status=0, retry_on=None):
     """`retry_on`: a pattern of transient refusals. Only these are repeated, for up to a minute."""
+    polling.check_command(command)
     deadline = time.monotonic() + 60
     while True:
         done = subprocess.run(["bash", "-o", "pipefail", "-ec", command],
@@ -123,11 +125,12 @@ def figure(name, value):
 
 
 def until(attempt, seconds=60):
-    """Tries until no assertion fails, and the result is true."""
+    """Tries until no assertion fails, and the result is true. `attempt` must change nothing."""
     deadline = time.monotonic() + seconds
     while True:
         try:
-            result = attempt()
+            with polling.read_only():
+                result = attempt()
             assert result, f"not within {seconds} s"
             return result
         except (AssertionError, ConnectionError, http.client.IncompleteRead):
@@ -135,6 +138,16 @@ def until(attempt, seconds=60):
                 print(sh("lumeofs status", status=None))
                 raise
         time.sleep(0.2)
+
+
+def wait_for_leader():
+    """Of a cluster with keys. Unlike `status`, this succeeds while there is no chunkd yet."""
+    until(lambda: sh("lumeofs token list"))
+
+
+def wait_for_key_renewal():
+    """Until nothing uses an older key, which is the condition of `key retire`."""
+    until(lambda: sh("lumeofs key --json | jq -c .behind", r"^\[\]$"))
 
 
 def inlined(schema):
@@ -176,6 +189,7 @@ def http_port(name):
 
 def http_request(method, path, at):
     """Returns the status and the validated answer."""
+    polling.check_request(method, path)
     connection = http.client.HTTPConnection("127.0.0.1", http_port(at), timeout=60)
     connection.request(method, "/api/v1" + path)
     response = connection.getresponse()
@@ -197,7 +211,8 @@ class Lab:
         if not os.path.exists("configs/cluster.key"):
             sh("lumeofs init --address 10.0.1.1 --data unused")
         if name.startswith("datanode") and not os.path.exists(f"configs/{name}/chunkd.key"):
-            token = until(lambda: sh("lumeofs token create --role chunkd")).split()[-1]
+            wait_for_leader()
+            token = sh("lumeofs token create --role chunkd").split()[-1]
             sh(f"""lumeofs join {token} --node 10{name[-1]} \
                    --etc configs/{name} --address 10.0.2.{name[-1]} --data unused""")
 

@@ -80,8 +80,9 @@ def start_mirror():
     sh(f"""lumeofs dev up --dir {FOLLOWER} --metads 1 --chunkds 1 --base-port 21000
            lumeofs volume create second --dir {FOLLOWER}
            lumeofs token create --mirror --volume second --dir {CLUSTER} >{FOLLOWER}/source.key""")
-    until(lambda: sh(f"lumeofs mirror create - second --etc {FOLLOWER} --dir {FOLLOWER} "
-                     f"<{FOLLOWER}/source.key"))
+    for site in CLUSTER, FOLLOWER:
+        until(lambda: sh(f"lumeofs ls / --volume second --dir {site}; echo serving"))
+    sh(f"lumeofs mirror create - second --etc {FOLLOWER} --dir {FOLLOWER} <{FOLLOWER}/source.key")
     mirror = subprocess.Popen(["lumeofs-mirror", "--volume", "second", "--etc", FOLLOWER,
                                "--key", "none"])
     until(lambda: sh(f"lumeofs cat /file --volume second --dir {FOLLOWER}"))

@@ -63,8 +63,13 @@ def speed_that_a_volume_follows():
 def session_that_is_not_awaited():
     """Without its directive, a new leader would list the session as live, and then time it out."""
     session = (CLUSTER / "dormant-session").read_text()
-    awaited = [one for one in fields("client list", "id", "state")
-               if one != {"id": session, "state": "dormant"}]
+
+    def others():
+        return [one for one in fields("client list", "id", "state")
+                if one != {"id": session, "state": "dormant"}]
+
+    until(lambda: not others())
+    awaited = others()
     assert f"session {session} does not respond" not in (CLUSTER / "serving.log").read_text()
     return {"listed": awaited, "evicted": fields(f"client evict {session}", "state")}
 
@@ -123,6 +128,12 @@ EFFECTS = {
 }
 
 
+def observe(effect, attempt):
+    """An effect that changes the state waits by itself, and is observed once."""
+    changes = effect in (session_that_is_not_awaited, speed_that_a_volume_follows)
+    return attempt() if changes else until(attempt)
+
+
 @contextmanager
 def running(state):
     os.rename(STATES / state, DATA_DIR)
@@ -167,7 +178,7 @@ def check(release):
     for state, effects in EFFECTS.items():
         with running(state):
             for kind in filter(expected.__contains__, effects):
-                until(lambda: has_effect(kind, effects[kind](), expected[kind]))
+                observe(effects[kind], lambda: has_effect(kind, effects[kind](), expected[kind]))
 
 
 def jump_ahead(years):
@@ -233,7 +244,8 @@ def interrupt_clients(*directory):
         cli(f"client evict {session}")
         os.kill(client, signal.SIGCONT)
         until(lambda: "FILES_RECOVERED" in problems())
-    until(lambda: sh("umount evicted") == "")
+    until(lambda: not sh("find /proc/[0-9]*/fd -lname '*/evicted/*' 2>/dev/null", status=None))
+    sh("umount evicted")
     cli("mute FILES_RECOVERED --for 1d")
     assert not is_verdict_logged()
     with stalled_client("dormant", *directory) as (client, session):
@@ -322,7 +334,8 @@ def record_effects(release):
     kinds, found = unpack_complete(release), {}
     for state, effects in EFFECTS.items():
         with running(state):
-            found.update({kind: until(effects[kind]) for kind in effects if kind in kinds})
+            found.update({kind: observe(effect, effect) for kind, effect in effects.items()
+                          if kind in kinds})
     unobserved = [kind for kind in kinds if not found.get(kind)]
     assert not unobserved, f"EFFECTS shows nothing for {unobserved}"
     stored_cluster.write_record(release, "directives.json", found)

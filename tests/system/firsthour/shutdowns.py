@@ -41,7 +41,8 @@ def hosts_with_fstab(site, options=""):
             echo '{SOURCE} /srv/fstab fuse.lumeofs _netdev,nofail,allow_other{options}' > /etc/fstab
             echo '{LINK}' > /etc/systemd/system/link.service
             systemctl enable --now link.service remote-fs.target""")
-        host.soon("systemctl start srv-fstab.mount")
+        site.hosts[0].soon("lumeofs status", r"\Ahealthy")
+        host.sh("systemctl start srv-fstab.mount")
 
     on_all(site.hosts[:3], prepare)
     yield site.hosts[:3]
