@@ -96,14 +96,13 @@ spec:
       serviceAccountName: lumeofs-controller
       priorityClassName: system-cluster-critical
       nodeSelector: {"kubernetes.io/os":"linux"}
-      affinity:
-        podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels: {app: lumeofs-controller}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: lumeofs-controller}
+          matchLabelKeys: [pod-template-hash]  # the pods that an upgrade replaces do not count
       securityContext:
         runAsNonRoot: true
         runAsUser: 65534
@@ -120,6 +119,7 @@ spec:
             - --secret-namespace=lumeofs-keys
             - --key-secret=lumeofs.controller
             - --lease=lumeofs/lumeofs-controller
+          # The sidecars of a hung controller keep their Leases until it is killed.
           startupProbe:
             exec: {command: [lumeofs-csi, probe, /run/csi/socket]}
             timeoutSeconds: 10
@@ -128,8 +128,9 @@ spec:
           livenessProbe:
             exec: {command: [lumeofs-csi, probe, /run/csi/socket]}
             timeoutSeconds: 10
-            periodSeconds: 10
-            failureThreshold: 3
+            periodSeconds: 5
+            failureThreshold: 2
+            terminationGracePeriodSeconds: 1
           resources: {"requests":{"cpu":"10m","memory":"64Mi"}}
           securityContext:
             allowPrivilegeEscalation: false

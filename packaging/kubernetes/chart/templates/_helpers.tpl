@@ -23,6 +23,9 @@ livenessProbe:
   timeoutSeconds: 10
   periodSeconds: {{ .period }}
   failureThreshold: {{ .failures }}
+  {{- with .grace }}
+  terminationGracePeriodSeconds: {{ . }}
+  {{- end }}
 {{- end }}
 
 {{- define "lumeofs.unprivileged" -}}

@@ -108,14 +108,13 @@ spec:
       {{- with .Values.controller.tolerations }}
       tolerations: {{ toJson . }}
       {{- end }}
-      affinity:
-        podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels: {app: lumeofs-controller}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: lumeofs-controller}
+          matchLabelKeys: [pod-template-hash]  # the pods that an upgrade replaces do not count
       securityContext:
         runAsNonRoot: true
         runAsUser: 65534
@@ -136,7 +135,8 @@ spec:
             {{- with .Values.metad }}
             - {{ print "--metad=" . | quote }}
             {{- end }}
-          {{- include "lumeofs.probes" (dict "socket" "/run/csi/socket" "period" 10 "failures" 3) | nindent 10 }}
+          # The sidecars of a hung controller keep their Leases until it is killed.
+          {{- include "lumeofs.probes" (dict "socket" "/run/csi/socket" "period" 5 "failures" 2 "grace" 1) | nindent 10 }}
           resources: {{ toJson .Values.controller.resources }}
           {{- include "lumeofs.unprivileged" . | nindent 10 }}
         # The sidecars have no probes: beside a standby they serve no health check yet.
