@@ -67,6 +67,7 @@ enum class Feature : uint32_t {
 
     append_counts = 4,       // commits that only append are counted
     bucket_keys = 4,         // an S3 key opens one bucket, or serves its anonymous readers
+    change_log = 4,          // changes of names, data and attributes can be recorded
     confirmed_stops = 4,     // a stop has a number, and the clients' confirmations are recorded
     default_quotas = 4,      // users and groups without a limit of their own have a default one
     dormant_holders = 4,     // an unlinked file leaves its quotas while its holders are dormant

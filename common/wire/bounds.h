@@ -17,6 +17,7 @@ inline constexpr uint32_t kMaxOpensPerBatch = 64;
 inline constexpr uint32_t kMaxChunksPerLoggedOp = 2;
 inline constexpr uint64_t kInodesPerRange = 8'192;
 inline constexpr uint32_t kMaxTouchedPerRequest = 512;
+inline constexpr uint32_t kMaxClosedPerRequest = 512;
 inline constexpr uint32_t kMaxTrashPerRequest = 160;
 inline constexpr uint32_t kMaxLocksPerFile = 8'192;      // of one session, held and wanted
 inline constexpr uint32_t kMaxGroupsPerCaller = 65'536;  // the kernel's own bound

@@ -145,6 +145,7 @@ Footprint footprint_of(const MutationOpUnion& op) {
         case MutationOp::Purge:
         case MutationOp::SetWriteFence:
         case MutationOp::Touch:
+        case MutationOp::Closed:
         case MutationOp::NONE: break;
     }
     return print;
@@ -197,6 +198,7 @@ uint64_t* subject_field(QueryOpUnion& op) {
         case QueryOp::GetNodes:
         case QueryOp::AskMirror:
         case QueryOp::GetTreeJobs:
+        case QueryOp::ReadChanges:
         case QueryOp::NONE: break;
     }
     return nullptr;

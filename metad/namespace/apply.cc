@@ -96,7 +96,11 @@ Reply carry_out(Tables& t, uint64_t index, const wire::ApplyMutationT& command) 
     ctx.changes_at_start = t.changes();
     t.loans.obstacle = {};
     t.inodes.set_changer(changer_of(t, mutation));
+    t.edits.work_bytes = 0;
+    const bool logs_changes = t.edits.is_on = is_logging_changes(t);
     Reply reply = dispatch(ctx, mutation);
+    ChangeRecorder(t, ctx.session).record(mutation.op, mutation.caller.get());
+    t.edits.is_on = false;
     t.inodes.set_changer(std::nullopt);
     check_promises(ctx, reply);
     const std::set<InodeId> charged = follow_soft_limits(t);
@@ -109,6 +113,7 @@ Reply carry_out(Tables& t, uint64_t index, const wire::ApplyMutationT& command) 
                               : add_quota_states(t, charged, &reply);
     }
     if (reply.attr) add_quota_rooms(t, InodeId{reply.attr->ino}, &reply);
+    reply.logs_changes = logs_changes;
     return reply;
 }
 

@@ -36,13 +36,18 @@ void append_column(Bytes* bytes, sqlite3_stmt* stmt, int column) {
 constexpr uint64_t kEncoding = 1;  // of append_column(): raise it with every change
 constexpr size_t kTables = std::size(kDigestOrder);
 constexpr size_t kParts = kTables + std::size(kIndexOrder);  // without late tables
+constexpr size_t kPartsWithLate = kParts + std::size(kLateOrder);
 
 const TableOrder& table_of(size_t part) {
+    if (part >= kPartsWithLate) return kChangeLogOrder[part - kPartsWithLate];
     if (part >= kParts) return kLateOrder[part - kParts];
     return part >= kTables ? kIndexOrder[part - kTables] : kDigestOrder[part];
 }
 bool is_index(size_t part) { return part >= kTables && part < kParts; }
-size_t parts_in(Db& db) { return kParts + (LateTables(db).exist() ? std::size(kLateOrder) : 0); }
+size_t parts_in(Db& db) {
+    if (!LateTables(db).exist()) return kParts;
+    return kPartsWithLate + (ChangeTable::exists_in(db) ? std::size(kChangeLogOrder) : 0);
+}
 
 // Binds the values that append_column() wrote; false if they are not as many as it takes.
 bool bind_place(sqlite3_stmt* stmt, View values) {

@@ -17,6 +17,7 @@
 #include "common/base/limits.h"
 #include "common/base/result.h"
 #include "metad/consensus/replicated_state.h"
+#include "metad/namespace/change_reads.h"
 #include "metad/namespace/due_queue.h"
 #include "metad/namespace/state_reads.h"
 
@@ -56,6 +57,7 @@ class StateMachine final : public ReplicatedState,
                            public TreeReads,
                            public ChunkReads,
                            public DueReads,
+                           public ChangeReads,
                            public ClusterReads,
                            public MirrorReads {
 public:

@@ -44,7 +44,8 @@ Reply answer(const Moment& at, const wire::QueryT& query) {
         case wire::QueryOp::GetPath: return get_path(t, *op.AsGetPath());
         case wire::QueryOp::GetNodes: return get_nodes(t, *op.AsGetNodes());
         case wire::QueryOp::GetTreeJobs: return get_tree_jobs(t, caller, *op.AsGetTreeJobs());
-        case wire::QueryOp::AskMirror:  // MirrorService has gone another way
+        case wire::QueryOp::AskMirror:    // MirrorService has gone another way
+        case wire::QueryOp::ReadChanges:  // and so has ChangeFeed
         case wire::QueryOp::NONE: break;
     }
     return reply_error(Errc::corrupt);

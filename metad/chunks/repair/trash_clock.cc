@@ -12,10 +12,13 @@ TrashClock::TrashClock(LeaderCore& leader)
     if (const auto saved = record::TrashTime::load(leader.records())) now_ = saved->time;
 }
 
-// Nothing ages before the oldest entry was removed, or the oldest lock in force was taken.
+// Nothing ages before the oldest entry was removed, the oldest change was recorded, or the oldest
+// lock in force was taken.
 Nanos TrashClock::start_of_oldest(Nanos cluster) const {
     const std::vector<TrashRow> oldest = leader_.state.trash_after(0, 1);
-    const Nanos removed = oldest.empty() ? cluster : static_cast<Nanos>(oldest.front().entry);
+    const Nanos removed =
+        std::min(oldest.empty() ? cluster : static_cast<Nanos>(oldest.front().entry),
+                 leader_.state.oldest_change_time().value_or(INT64_MAX));
     const auto locks = leader_.state.snapshot_locks(now_);
     return locks.count == 0 ? removed : std::min(removed, locks.first_taken);
 }

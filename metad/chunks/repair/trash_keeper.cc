@@ -22,6 +22,7 @@ bool is_purge(const wire::ApplyCleanupT& op) {
 void TrashKeeper::tick(bool may_purge) {
     clock_.tick();
     if (leader_.loop.now() - purged_at_ > kDay) chunkds_.pressure.purged_inodes = 0;
+    changes_bytes_ = -1;
     if (!may_purge || is_purge(next_cleanup())) return;
     inodes_ = leader_.state.in_trash().inodes();
     is_only_young_ = true;
@@ -44,6 +45,7 @@ wire::ApplyCleanupT TrashKeeper::next_cleanup() {
         if (leader_.state.young_trash(early_.young_before, 1).empty()) early_.young_before = 0;
     }
     wire::ApplyCleanupT op = early_;
+    op.changes_bytes = changes_bytes_;
     if (leader_.format().has(Feature::trash_clock)) op.trash_time_ns = clock_.now();
     return op;
 }
@@ -87,7 +89,7 @@ void TrashKeeper::relieve_chunkds() {
 }
 
 // A purge frees only pages inside the database. If that cannot be enough, as when another program
-// has filled the disk, the trash is kept.
+// has filled the disk, the change log and the trash are kept.
 void TrashKeeper::relieve_metads() {
     const DiskRoom& disk = leader_.disk;
     if (leader_.consensus.has_room() || !leader_.format().has(Feature::early_trash_purge) ||
@@ -100,7 +102,12 @@ void TrashKeeper::relieve_metads() {
     const uint64_t inline_bytes =
         std::min({held.bytes, held.files * kInlineMax, leader_.state.totals().inline_bytes});
     const uint64_t occupied = held.inodes() * kDatabaseBytesPerInode + inline_bytes;
-    if (occupied <= lacking) return;
+    const uint64_t logged = leader_.state.change_log_head().bytes;
+    if (occupied + logged <= lacking) return;
+    if (logged > 0) {
+        changes_bytes_ = static_cast<int64_t>(logged - std::min(logged, lacking + margin));
+        if (changes_bytes_ > 0 || occupied <= lacking) return;
+    }
     const uint64_t count =
         std::min((lacking + margin) / (occupied / held.inodes()) + 1, kPurgedPerBeat);
     const auto young = leader_.state.young_trash(INT64_MAX, static_cast<uint32_t>(count));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Decides which trash entries the next clean-up purges: those that have expired, and the oldest
 // when the chunkds or the metads run out of space. The entries of young files go first, and
-// purging only those raises no warning.
+// purging only those raises no warning. On the metads, the change log goes before the trash.
 //
 // Sparse and shared files free less than their size, so an early purge proceeds in rounds. Each
 // waits until the chunkds have reported all earlier deletions, and then purges what still lacks.
@@ -27,8 +27,9 @@ private:
     Chunkds& chunkds_;
     LeaderCore& leader_ = chunkds_.leader;
     TrashClock clock_;
-    wire::ApplyCleanupT early_;  // the bounds of the purge in progress
-    uint64_t inodes_ = 0;        // in the trash, at the last look during that purge
+    wire::ApplyCleanupT early_;   // the bounds of the purge in progress
+    uint64_t inodes_ = 0;         // in the trash, at the last look during that purge
+    int64_t changes_bytes_ = -1;  // the bound of the change log while the metads lack space
     bool is_only_young_ = false;
     Nanos purged_at_ = 0;
 };

@@ -8,6 +8,7 @@
 
 #include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
+#include "metad/namespace/changes.h"
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/replies.h"
@@ -83,11 +84,14 @@ Reply replay_one(const OpContext& batch,
 Reply apply_batch(OpContext& ctx, const wire::BatchT& batch) {
     const std::vector<InodeRange> before = ctx.t.inode_ranges.load(ctx.session);
     std::vector<InodeRange> ranges = before;
+    ChangeRecorder recorder(ctx.t, ctx.session);
     Reply reply;
     for (const auto& op : batch.ops) {
-        if (ctx.rows_used() + kRowsPerLoggedOpMax > kMaxRowsPerCommand) break;
+        if (ctx.rows_used() + kRowsPerLoggedOpMax > kMaxRowsPerCommand || recorder.is_over_budget())
+            break;
         Reply outcome = batch.replay && reply.changes == 0 ? replay_one(ctx, *op, ranges)
                                                            : apply_one(ctx, *op, ranges);
+        recorder.record(op->op, op->caller.get());
         outcome.op = static_cast<uint32_t>(reply.changes++);
         const bool of_data = wire::is_write_back(op->op), failed = outcome.errc != 0;
         if (of_data || failed)

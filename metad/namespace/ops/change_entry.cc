@@ -151,6 +151,7 @@ private:
         if (!op_.data.empty()) set_inline(t_, file, 0, op_.data);
         set_size(t_, file, op_.data.size());
         t_.inodes.insert(file);
+        t_.edits.note(file.ino, InodeEdit::closed);  // it arrives with all its data
         put_entry(file);
         save_label(file);
         return reply_attr(file);

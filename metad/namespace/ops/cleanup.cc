@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Long clean-ups in steps of bounded size [40]: hidden ranges of maps, xattrs of dead inodes,
-// growers of ended sessions, the trash, the rows of removed snapshots. The first count of the
-// usage of owners, that of holes and the index of chunk users advance here too.
+// growers of ended sessions, the trash, the change log, the rows of removed snapshots. The first
+// count of the usage of owners, that of holes and the index of chunk users advance here too.
 #include <algorithm>
 
+#include "metad/namespace/changes.h"
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/ops/op.h"
 #include "metad/namespace/replies.h"
@@ -109,7 +110,8 @@ bool count_holes(OpContext& ctx) {
 bool has_cleanup(Tables& t, const wire::ApplyCleanupT& op, Nanos now) {
     return t.cleanup.first() || t.sessions.next_ending({}) || !t.snapshots.removed().empty() ||
            t.tree.accounting() == Accounting::counting || t.chunk_users.indexed_to() ||
-           t.holdings.built_to() || has_uncounted_holes(t) || next_to_purge(t, op, now);
+           t.holdings.built_to() || has_uncounted_holes(t) || next_to_purge(t, op, now) ||
+           has_changes_to_drop(t, op, now);
 }
 
 Reply cleanup(OpContext& ctx, const wire::ApplyCleanupT& op) {
@@ -126,14 +128,15 @@ Reply cleanup(OpContext& ctx, const wire::ApplyCleanupT& op) {
     }
     clean_history(ctx);
     clean_trash(ctx, op);
+    const bool dropped = drop_changes(ctx.t, op, ctx.now_ns);
     const bool counted = count_owners(ctx) || count_holes(ctx);
     const std::optional<Piece> indexed = ctx.t.chunk_users.indexed_to();
     if (indexed) ctx.t.chunk_users.index_after(*indexed);
     const std::optional<ChunkId> built = ctx.t.holdings.built_to();
     if (built) ctx.t.chunks.build_holdings(*built);
     Reply reply;
-    reply.more =
-        (ctx.rows_used() > 0 || counted || built || indexed) && has_cleanup(ctx.t, op, ctx.now_ns);
+    reply.more = (ctx.rows_used() > 0 || dropped || counted || built || indexed) &&
+                 has_cleanup(ctx.t, op, ctx.now_ns);
     return reply;
 }
 

@@ -2,6 +2,7 @@
 // Nodes, the settings that all of them share, and what administrators decide about them.
 #include <sys/stat.h>
 
+#include "metad/namespace/changes.h"
 #include "metad/namespace/node_hosts.h"
 #include "metad/namespace/ops/op.h"
 #include "metad/namespace/records/export_table.h"
@@ -28,6 +29,10 @@ Reply bootstrap(OpContext& ctx, const wire::ApplyBootstrapT& op) {
         op.group > kLastGroup || op.default_replicas == 0 || op.default_replicas > kMaxReplicas ||
         op.min_write_replicas == 0 || op.min_write_replicas > op.default_replicas) {
         return reply_error(Errc::inval);
+    }
+    if (op.generation != state.cluster.generation && is_logging_changes(ctx.t)) {
+        record_gap(ctx.t);
+        ctx.t.change_log.edit_head().restored = ctx.t.change_log.head().last;
     }
     state.cluster = {op.cluster_id_high,
                      op.cluster_id_low,
@@ -134,6 +139,9 @@ Reply direct(OpContext& ctx, const wire::ApplyDirectiveT& op) {
         op.kind == Kind::exports ? record::ExportTable::kBytesMax : DirectiveRow::kWordBytesMax;
     if (op.word.size() > word_max) return reply_error(Errc::toobig);
     if (op.kind == Kind::snapshot_lock) return extend_lock(ctx, op);
+    if (Errc e = op.kind == Kind::change_log ? switch_change_log(ctx.t, op) : Errc::ok;
+        e != Errc::ok)
+        return reply_error(e);
     if (op.kind == Kind::exports) {
         if (op.withdraw) return reply_error(Errc::inval);
         if (op.amount != ctx.t.directives.amount(op.kind) + 1) return reply_error(Errc::conflict);

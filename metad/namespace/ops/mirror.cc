@@ -12,6 +12,7 @@
 
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
+#include "metad/namespace/changes.h"
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/mirror_replace.h"
 #include "metad/namespace/mirror_rows.h"
@@ -290,6 +291,8 @@ Status MirrorSteps::stage() {
 
 // A clean-up of before could meet an inode that comes back, so those end first.
 void MirrorSteps::apply() {
+    t_.edits.is_on = false;  // rows are no operations, so the change log gets a gap at the end
+    t_.change_log.known_places.clear();
     const bool begins = mirror.pass == wire::MirrorPass::detach && mirror.page + mirror.row == 0;
     if (begins && t_.cleanup.first()) return void(cleanup(ctx_, {}));
     if (mirror.pass != wire::MirrorPass::end) return apply_mirror_rows(ctx_, mirror);
@@ -298,6 +301,7 @@ void MirrorSteps::apply() {
                             free_name(fmt::format("before-rejoin-{}", mirror.common.number())));
     drop(mirror.common);
     mirror.common = keep(mirror.staged);
+    record_gap(t_);
     mirror.resyncs = false;
     mirror.pass = wire::MirrorPass::none;
     drop_stage();

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "common/wire/bounds.h"
+#include "metad/namespace/changes.h"
 #include "metad/namespace/ops/op.h"
 #include "metad/namespace/state_reads.h"
 
@@ -26,7 +27,7 @@ inline bool has_no_list(const wire::MutationOpUnion&) { return false; }
 extern const MutationRules kMake, kLink, kUnlink, kRename, kSetAttr, kSetXattr, kRemoveXattr,
     kWriteInline, kAllocate, kCommitWrite, kPunchChunks, kTouch, kClone, kMakeSnapshot,
     kRemoveSnapshot, kRenameSnapshot, kRestore, kPurge, kSetWriteFence, kMirrorStep;
-extern const MutationRules kStartTreeJob, kCancelTreeJob, kTreeBatch, kChangeEntry;
+extern const MutationRules kStartTreeJob, kCancelTreeJob, kTreeBatch, kChangeEntry, kClosed;
 
 // Errc::rofs: the write fence is set, and this mutation does not pass it.
 Errc check_write_fence(Tables& t, const wire::MutationT& mutation);
@@ -58,6 +59,7 @@ inline const MutationRules* mutation_rules(const wire::MutationOpUnion& op) {
         case wire::MutationOp::CancelTreeJob: return &kCancelTreeJob;
         case wire::MutationOp::TreeBatch: return &kTreeBatch;
         case wire::MutationOp::ChangeEntry: return &kChangeEntry;
+        case wire::MutationOp::Closed: return &kClosed;
         case wire::MutationOp::NONE: break;
     }
     return nullptr;

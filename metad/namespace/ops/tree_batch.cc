@@ -13,6 +13,7 @@
 
 #include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
+#include "metad/namespace/changes.h"
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/inode_copy.h"
 #include "metad/namespace/ops/mutations.h"
@@ -246,13 +247,15 @@ Reply TreeSteps::apply_all(const wire::TreeBatchT& batch) {
         return reply_error(Status(Errc::stale, "the metadata was restored from an older state"));
     if (!is_tree_in_place())
         return reply_error(Status(Errc::stale, "the directory was moved or removed"));
+    ChangeRecorder recorder(t_, *job_.request->client);
     Reply reply;
     for (const auto& step : batch.steps) {
         if (ctx_.rows_used() + kRowsPerTreeStepMax > kMaxRowsPerCommand ||
-            bytes_stored_ > kBytesPerTreeBatchMax)
+            bytes_stored_ > kBytesPerTreeBatchMax || recorder.is_over_budget())
             break;
         ctx_.now_ns = ++t_.state.now_ns;  // the trash tells removals apart by their times
         Reply outcome = apply_step(*step);
+        recorder.record(&ctx_.caller);
         // Only room that is lent to a mount is missing. The leader recalls it for a first step.
         if (outcome.errc != 0 && outcome.changes == 0 && t_.loans.obstacle)
             return reply.changes == 0 ? std::move(outcome) : std::move(reply);

@@ -10,8 +10,9 @@ static RecentRows<DentryRow>::Key dentry_key(InodeId parent, std::string_view na
     return {parent.value, static_cast<uint32_t>(checksum_seeded(as_view(name), 0))};
 }
 
-DentryTable::DentryTable(Db& db, ChangeNotes& notes, History& history)
+DentryTable::DentryTable(Db& db, ChangeNotes& notes, EditNotes& edits, History& history)
     : notes_(notes),
+      edits_(edits),
       history_(history),
       select_(db, "SELECT parent, name, ino, type, cookie FROM dentry WHERE parent=?1 AND name=?2"),
       insert_(db, "INSERT INTO dentry VALUES(?1,?2,?3,?4,?5,?6)"),
@@ -21,6 +22,9 @@ DentryTable::DentryTable(Db& db, ChangeNotes& notes, History& history)
       place_(db,
              "SELECT parent, name FROM dentry INDEXED BY dentry_ino WHERE ino=?1 AND parent>?2"
              " ORDER BY parent, name LIMIT 1"),
+      places_(db,
+              "SELECT parent, name FROM dentry INDEXED BY dentry_ino WHERE ino=?1"
+              " ORDER BY parent, name LIMIT ?2"),
       page_(db,
             "SELECT parent, name, ino, type, cookie FROM dentry WHERE parent=?1 AND cookie>?2"
             " ORDER BY cookie LIMIT ?3"),
@@ -56,17 +60,27 @@ std::optional<DentryRow> DentryTable::load(InodeId parent, std::string_view name
     if (!row->ino) row.reset();
     return row;
 }
+
+void DentryTable::note_edit(InodeId parent, std::string_view name, NameEdit::Target after) {
+    if (!edits_.is_on) return;
+    const DentryRow before = load(parent, name).value_or(DentryRow());
+    edits_.names.push_back({parent, std::string(name), {before.ino, before.type}, after});
+}
+
 void DentryTable::insert(const DentryRow& row) {
+    if (edits_.is_on) edits_.names.push_back({row.parent, row.name, {}, {row.ino, row.type}});
     recent_.forget(dentry_key(row.parent, row.name));
     insert_.run(row.parent, row.name, row.ino, row.type, row.cookie, history_.stamp());
 }
 void DentryTable::update(const DentryRow& row) {
+    note_edit(row.parent, row.name, {row.ino, row.type});
     notes_.inodes.emplace_back(row.ino, row.parent);  // a walk may have passed this cookie
     recent_.forget(dentry_key(row.parent, row.name));
     history_.keep_dentry(row.parent, row.name);
     update_.run(row.parent, row.name, row.ino, row.type, history_.stamp());
 }
 void DentryTable::remove(InodeId parent, std::string_view name) {
+    note_edit(parent, name, {});
     history_.keep_dentry(parent, name);
     recent_.forget(dentry_key(parent, name));
     delete_.run(parent, name);
@@ -81,6 +95,13 @@ std::optional<Place> DentryTable::place_of(InodeId ino, InodeId after) {
     Statement::Cursor cursor = place_.start(ino, after);
     if (!cursor.next()) return std::nullopt;
     return Place{cursor.id<InodeId>(0), cursor.text(1)};
+}
+
+std::vector<Place> DentryTable::places_of(InodeId ino, uint32_t limit) {
+    std::vector<Place> found;
+    for (Statement::Cursor row = places_.start(ino, limit); row.next();)
+        found.push_back({row.id<InodeId>(0), row.text(1)});
+    return found;
 }
 
 std::vector<DentryTable::Entry> DentryTable::page(InodeId parent,
@@ -103,8 +124,9 @@ std::vector<DentryTable::Entry> DentryTable::page(InodeId parent,
     return found;
 }
 
-XattrTable::XattrTable(Db& db, History& history)
-    : history_(history),
+XattrTable::XattrTable(Db& db, EditNotes& edits, History& history)
+    : edits_(edits),
+      history_(history),
       select_(db, "SELECT value FROM xattr WHERE ino=?1 AND name=?2"),
       replace_(db,
                "INSERT INTO xattr VALUES(?1,?2,?3,?4) ON CONFLICT(ino, name) DO UPDATE"
@@ -137,11 +159,13 @@ std::optional<Bytes> XattrTable::load(InodeId ino, std::string_view name) {
     return Bytes(value.begin(), value.end());
 }
 void XattrTable::save(InodeId ino, std::string_view name, View value) {
+    edits_.note(ino, InodeEdit::attributes);
     history_.keep_xattr(ino, name);
     replace_.run(ino, name, value, history_.stamp());
     summaries_.forget({ino.value});
 }
 void XattrTable::remove(InodeId ino, std::string_view name) {
+    edits_.note(ino, InodeEdit::attributes);
     history_.keep_xattr(ino, name);
     delete_.run(ino, name);
     summaries_.forget({ino.value});

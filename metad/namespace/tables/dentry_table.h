@@ -33,7 +33,7 @@ public:
         " WITHOUT ROWID;"
         "CREATE UNIQUE INDEX dentry_cookie ON dentry(parent, cookie)";
     static constexpr const char* kCreateByInode = "CREATE INDEX dentry_ino ON dentry(ino)";
-    DentryTable(Db& db, ChangeNotes& notes, History& history);
+    DentryTable(Db& db, ChangeNotes& notes, EditNotes& edits, History& history);
     std::optional<DentryRow> load(InodeId parent, std::string_view name);
     void insert(const DentryRow& row);
     // Points an existing name to another inode; the cookie stays.
@@ -42,6 +42,7 @@ public:
     bool empty(InodeId parent);
     // A name of `ino` in the first directory after `after` that has one.
     std::optional<Place> place_of(InodeId ino, InodeId after = {});
+    std::vector<Place> places_of(InodeId ino, uint32_t limit);
 
     struct Entry {
         DentryRow dentry;
@@ -56,7 +57,10 @@ public:
     static DentryRow read(const Statement::Cursor& cursor);  // from its first five columns
 
 private:
+    void note_edit(InodeId parent, std::string_view name, NameEdit::Target after);
+
     ChangeNotes& notes_;
+    EditNotes& edits_;
     History& history_;
     Statement select_;
     Statement insert_;
@@ -64,6 +68,7 @@ private:
     Statement delete_;
     Statement any_;
     Statement place_;
+    Statement places_;
     Statement page_;
     Statement page_plus_;
     Statement by_name_;
@@ -77,7 +82,7 @@ public:
     static constexpr const char* kCreate =
         "CREATE TABLE xattr(ino INTEGER, name BLOB, value BLOB, born INTEGER, PRIMARY KEY(ino,"
         " name)) WITHOUT ROWID";
-    XattrTable(Db& db, History& history);
+    XattrTable(Db& db, EditNotes& edits, History& history);
     std::optional<Bytes> load(InodeId ino, std::string_view name);
     void save(InodeId ino, std::string_view name, View value);
     void remove(InodeId ino, std::string_view name);
@@ -91,6 +96,7 @@ public:
     void note_new_inode(InodeId ino) { summaries_.put({ino.value}, XattrSet::none()); }
 
 private:
+    EditNotes& edits_;
     History& history_;
     Statement select_;
     Statement replace_;

@@ -13,9 +13,14 @@ bool InodeRow::is_dir() const { return S_ISDIR(mode); }
 bool InodeRow::is_regular() const { return S_ISREG(mode); }
 bool InodeRow::is_symlink() const { return S_ISLNK(mode); }
 
-InodeTable::InodeTable(
-    Db& db, ChangeNotes& notes, History& history, TreeTable& tree, XattrTable& xattrs)
+InodeTable::InodeTable(Db& db,
+                       ChangeNotes& notes,
+                       EditNotes& edits,
+                       History& history,
+                       TreeTable& tree,
+                       XattrTable& xattrs)
     : notes_(notes),
+      edits_(edits),
       history_(history),
       tree_(tree),
       xattrs_(xattrs),
@@ -117,6 +122,17 @@ void write_inode(Statement& statement, const InodeRow& row) {
                   row.born);
 }
 
+void note_edits(EditNotes& edits, const InodeRow& before, const InodeRow& after) {
+    if (before.nlink == 0 && after.nlink != 0) edits.note(after.ino, InodeEdit::first_name);
+    if (after.is_regular() &&
+        (after.data_version != before.data_version || after.size != before.size))
+        edits.note(after.ino, InodeEdit::data);
+    if (after.mode != before.mode || after.uid != before.uid || after.gid != before.gid ||
+        after.atime != before.atime || ((after.flags ^ before.flags) & InodeFlags::kOfChattr) != 0)
+        edits.note(after.ino, InodeEdit::attributes);
+    if (after.mtime != before.mtime) edits.note(after.ino, InodeEdit::mtime);
+}
+
 }  // namespace
 
 // `after` is null if it goes.
@@ -137,6 +153,7 @@ void InodeTable::before_change(const InodeRow& before, const InodeRow* after) {
 
 void InodeTable::insert(const InodeRow& row) {
     tree_.charge(nullptr, &row);
+    edits_.note(row.ino, InodeEdit::first_name);
     const LastChange first = LastChange().followed_by(changer_.value_or(SessionId{}), row.version);
     const InodeRow stored = as_stored(row, history_.stamp(), first);
     write_inode(insert_, stored);
@@ -147,6 +164,7 @@ void InodeTable::update(const InodeRow& row) {
     LastChange last;
     if (const std::optional<InodeRow> before = load_any(row.ino)) {
         before_change(*before, &row);
+        if (edits_.is_on) note_edits(edits_, *before, row);
         if (row.mode != before->mode || row.uid != before->uid || row.gid != before->gid)
             note_attribute_change(row, "");
         if (row.version >= before->version) last = before->last_change;

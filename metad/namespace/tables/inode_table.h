@@ -13,6 +13,7 @@
 #include "common/base/inode_flags.h"
 #include "metad/namespace/sqlite/db.h"
 #include "metad/namespace/tables/attribute_changes.h"
+#include "metad/namespace/tables/edit_notes.h"
 #include "metad/namespace/tables/last_change.h"
 #include "metad/namespace/tables/recent_rows.h"
 #include "metad/namespace/tables/rows.h"
@@ -85,7 +86,12 @@ public:
         " truncate_generation INTEGER, is_inline INTEGER, parent INTEGER, last_cookie INTEGER,"
         " chunks INTEGER, dead_ranges INTEGER, taken INTEGER, flags INTEGER, blocks INTEGER,"
         " born INTEGER)";
-    InodeTable(Db& db, ChangeNotes& notes, History& history, TreeTable& tree, XattrTable& xattrs);
+    InodeTable(Db& db,
+               ChangeNotes& notes,
+               EditNotes& edits,
+               History& history,
+               TreeTable& tree,
+               XattrTable& xattrs);
     std::optional<InodeRow> load(InodeId ino);
     // Also one that only the trash has. Without its ACL.
     std::optional<InodeRow> load_any(InodeId ino);
@@ -108,6 +114,7 @@ private:
     void before_change(const InodeRow& before, const InodeRow* after);
 
     ChangeNotes& notes_;
+    EditNotes& edits_;
     History& history_;
     TreeTable& tree_;
     XattrTable& xattrs_;

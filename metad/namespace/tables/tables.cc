@@ -20,6 +20,7 @@ void Tables::restore(const Memory& earlier) {
     if (!planted_bug("ns.rollback_keeps_sums")) tree.restore(earlier.tree);
     sessions.restore(earlier.slots);
     late.set_exist(earlier.has_late_tables);
+    change_log.restore(earlier.change_log);
     snapshots.reload();
     rules.look_for_any();
     credentials.forget();
@@ -31,12 +32,14 @@ void Tables::forget_derived() {
     history.forget_derived();
     trash.forget_derived();
     crowding.servers.reset();
+    change_log.known_places.clear();
 }
 
 void Tables::write_memory() {
     state_row.save(state);
     tree.write();
     sessions.write_slots();
+    change_log.write_head();
 }
 
 }  // namespace lumeofs::metad

@@ -113,6 +113,14 @@ inline constexpr TableOrder kLateOrder[] = {
     {"young_trash", "entry"},
 };
 
+// They follow kLateOrder once the change log has been on.
+inline constexpr TableOrder kChangeLogOrder[] = {
+    {"change", "number"},
+    {"change_head", "id"},
+    {"change_index", "key, block"},
+    {"trash_author", "entry"},
+};
+
 // Tables is large on purpose: it has one field for each table of the database.
 struct Tables {
     explicit Tables(Db& database)
@@ -123,13 +131,13 @@ struct Tables {
           past(db),
           tree(db, inodes, holds),
           rules(db, inodes, late),
-          trash(db, late),
-          inodes(db, due.notes, history, tree, xattrs),
+          trash(db, late, change_log, edits),
+          inodes(db, due.notes, edits, history, tree, xattrs),
           inline_data(db, history),
           orphans(db),
           growers(db),
-          dentries(db, due.notes, history),
-          xattrs(db, history),
+          dentries(db, due.notes, edits, history),
+          xattrs(db, edits, history),
           map(db, chunk_users),
           stripes(db, tally, holdings),
           chunks(db, due, tally, holdings, state.totals, stripes),
@@ -159,9 +167,11 @@ struct Tables {
         TreeTable::Unwritten tree;
         SessionTable::Slots slots;
         bool has_late_tables = false;
+        ChangeLogHead change_log;
     };
     Memory memory() const {
-        return {state, tree.unwritten(), sessions.unwritten_slots(), late.exist()};
+        return {
+            state, tree.unwritten(), sessions.unwritten_slots(), late.exist(), change_log.head()};
     }
     void restore(const Memory& earlier);  // after a rollback to that moment
     void forget_derived();                // after reads that have missed rows
@@ -180,7 +190,9 @@ struct Tables {
     std::vector<std::string> complaints;  // since the start, not too many
     std::set<ChunkId> truncated;          // see FileReads::take_truncated()
     QuotaWatch quota_watch;
+    EditNotes edits;
     LateTables late{db};
+    ChangeTable change_log{db, late};
     ChunkUserTable chunk_users{late};
     DueTable due{late};
     CopyTally tally{late};

@@ -26,8 +26,10 @@ std::optional<TrashRow> first_entry(std::vector<TrashRow> rows) {
 
 }  // namespace
 
-TrashTable::TrashTable(Db& db, LateTables& late)
+TrashTable::TrashTable(Db& db, LateTables& late, ChangeTable& change_log, EditNotes& edits)
     : late_(late),
+      change_log_(change_log),
+      edits_(edits),
       insert_(db, "INSERT INTO trash VALUES(?1,?2,?3,?4,?5,?6,?7)"),
       delete_(db, "DELETE FROM trash WHERE entry=?1"),
       up_(db, "SELECT * FROM trash WHERE entry>?1 AND entry<?2 ORDER BY entry LIMIT ?3"),
@@ -62,12 +64,15 @@ void TrashTable::insert(TrashRow row, bool is_young) {
                 row.mtime_before.bits(),
                 row.mtime_after.bits());
     if (is_young) late_.change("INSERT INTO young_trash VALUES(?1)", row.entry);
+    if (edits_.is_on) edits_.trashed.push_back(row.entry);
     maybe_any_ = true;
 }
 
 void TrashTable::remove(uint64_t entry) {
     delete_.run(entry);
     late_.change("DELETE FROM young_trash WHERE entry=?1", entry);
+    change_log_.remove_trash_author(entry);
+    std::erase(edits_.trashed, entry);
 }
 
 std::vector<TrashRow> TrashTable::oldest_young(uint64_t before, uint32_t limit) {

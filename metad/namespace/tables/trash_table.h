@@ -8,6 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "metad/namespace/tables/change_table.h"
+#include "metad/namespace/tables/edit_notes.h"
 #include "metad/namespace/tables/late_tables.h"
 #include "metad/namespace/tables/rows.h"
 
@@ -22,7 +24,7 @@ public:
         "CREATE INDEX trash_ino ON trash(ino);"
         "CREATE INDEX trash_name ON trash(parent, name)";
     static constexpr uint64_t kEnd = INT64_MAX;
-    TrashTable(Db& db, LateTables& late);
+    TrashTable(Db& db, LateTables& late, ChangeTable& change_log, EditNotes& edits);
 
     void insert(TrashRow row, bool is_young);  // under the first free number from row.entry on
     void remove(uint64_t entry);
@@ -43,6 +45,8 @@ public:
 
 private:
     LateTables& late_;
+    ChangeTable& change_log_;
+    EditNotes& edits_;
     Statement insert_;
     Statement delete_;
     Statement up_;

@@ -9,6 +9,7 @@
 
 #include "common/base/prng.h"
 #include "metad/namespace/records/backup_schedule.h"
+#include "metad/namespace/records/change_retention.h"
 #include "metad/namespace/records/cluster.h"
 #include "metad/namespace/records/file_page.h"
 #include "metad/namespace/records/nodes.h"
@@ -142,6 +143,7 @@ TEST_CASE("records: orders and settings keep their rows") {
     pin(SnapshotSchedule{kDir, 90 * kMinute, 5, 2}, "22|9|90m|0|8197", kDir, 90 * kMinute);
     pin(SnapshotSchedule{kDir, kHour, 5, 0, 77}, "22|9|1h|77|5", kDir, kHour);
     CHECK(shown(SnapshotLock{7, 100}.save()) == "29|7||0|100");
+    CHECK(shown(ChangeRetention{60, 100}.save()) == "30|0||60|100");
     pin(SnapshotSchedule{kDir, 7 * kDay, 4'000, 0}, "22|9|7d|0|4000", kDir, 7 * kDay);
 }
 
