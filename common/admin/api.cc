@@ -60,6 +60,7 @@ bool ApiRequest::is_about_one_volume() const {
                               "/owner-quotas",
                               "/snapshots",
                               "/trash",
+                              "/changes",
                               "/rebalance",
                               "/recovery",
                               "/backup/streams"}) {

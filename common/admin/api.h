@@ -52,7 +52,7 @@ struct ApiRequest {
     bool needs_more_than_view() const {
         return is_order() || path.starts_with("/debug/") || path == "/tokens" || path == "/keys" ||
                path == "/audit" || path == "/activity" || path == "/snapshots/diff" ||
-               path == "/dirstat/largest" || path.starts_with("/backup/");
+               path == "/dirstat/largest" || path == "/changes" || path.starts_with("/backup/");
     }
     // Errc::inval says what was expected.
     Result<uint64_t> number(std::string_view key,

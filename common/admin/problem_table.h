@@ -396,6 +396,24 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "A restore from its directory would lose more changes. Clients are not affected.",
      "`lumeofs backup` shows each server. Check that its backup directory responds, and take a "
      "backup with `lumeofs backup now --to DIR`."},
+    {"CHANGES_DROPPED",
+     Severity::warning,
+     Concern::advice,
+     "The change log has reached its size limit, or the metadata disks were full, so its oldest "
+     "records were dropped before their time.",
+     "Files are not affected. Older changes cannot be listed, and a reader that has not got them "
+     "is told of a gap.",
+     "Raise the limit with `lumeofs changes keep --max-size SIZE`, shorten the retention, or free "
+     "space on the metadata disks. Any new setting also ends this notice."},
+    {"INOTIFY_BEHIND",
+     Severity::warning,
+     Concern::advice,
+     "A mount with the option inotify is more than 10 s behind the change log, has met a gap in "
+     "the last hour, or finds the log turned off.",
+     "Programs on that mount hear of other hosts' changes late or not at all. They read current "
+     "data.",
+     "Turn the log on with `lumeofs changes keep 1h`. If the mount cannot keep up, mount only the "
+     "directory that is watched. After a gap, let the programs scan their directories."},
     {"SNAPSHOT_SCHEDULE",
      Severity::warning,
      Concern::advice,

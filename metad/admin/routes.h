@@ -57,6 +57,8 @@ AskLeader audit_job;  // audit.cc
 AskLeader mute;
 // trash.cc: removed files
 AskLeader list_trash, restore_trash, purge_trash;
+// change_routes.cc: the change log
+AskLeader list_changes, show_change_cursor, show_or_set_change_retention;
 // upkeep.cc: work on the whole cluster
 AskLeader recovery_status, start_recovery, set_speed, rebalance_status, start_rebalance,
     stop_rebalance, ask_about_garbage, optimize, rebuild_shards;
@@ -227,6 +229,10 @@ inline constexpr Route kRoutes[] = {
     {"GET /trash/times limit after", Right::view, list_trash_times},
     {"GET /trash/time path", Right::view, show_or_set_trash_time},
     {"PUT /trash/time path keep", Right::admin, show_or_set_trash_time},
+    {"GET /changes path after since uid limit newest wait links", Right::admin, list_changes},
+    {"GET /changes/cursor", Right::view, show_change_cursor},
+    {"GET /changes/keep", Right::view, show_or_set_change_retention},
+    {"PUT /changes/keep keep max_size", Right::admin, show_or_set_change_retention},
 
     {"GET /recovery/status", Right::view, recovery_status},
     {"POST /recovery/start", Right::operate, start_recovery},

@@ -5,6 +5,7 @@
 
 #include "metad/chunks/state/chunkds.h"
 #include "metad/leader/cluster_settings.h"
+#include "metad/service/change_waits.h"
 #include "metad/sessions/state/clients.h"
 
 namespace lumeofs::metad {
@@ -27,6 +28,7 @@ struct Leader final : LeaderCore {
 
     Chunkds chunkds{*this};
     Clients clients{*this, chunkds};
+    ChangeWaits change_waits{*this};
 };
 
 }  // namespace lumeofs::metad

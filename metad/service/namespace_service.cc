@@ -343,6 +343,7 @@ MutationPhase NamespaceService::take_reply(const RunningPtr& run, Result<Bytes> 
     }
     if (!run->mutation.batch || run->replays) sessions_.gates().applied(run->mutation.op);
     if (!reply) return run->refuse(reply.status());
+    leader_.change_waits.check();
     run->reply = MutationReply(std::move(*reply));
     return Phase::complete;
 }
@@ -439,7 +440,7 @@ void NamespaceService::answer(const RunningPtr& run) {
         LFS_ASSERT(message != nullptr);
         return run->own(*message);
     }
-    if (!run->mutation.op.AsTouch())
+    if (!run->mutation.op.AsTouch() && !run->mutation.op.AsClosed())
         ExportGuard(leader_.clients, run->session).count(run->reply.code());
     LiveSession* session = leader_.clients.sessions.find(run->session);
     if (!session) return;

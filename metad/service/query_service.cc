@@ -65,6 +65,8 @@ void QueryService::handle(const RpcPeer& peer, const RpcRequest& request) {
     if (!session) return;
     if (!leader_.passes.may_work(session->credential, 1))
         return request.responder.reply_ok(error_reply(Errc::busy, Passes::kOverLimit));
+    if (const auto* changes = message->op.AsReadChanges())  // its wait is no latency to trace
+        return feed_changes(leader_, session->id, *changes, request.responder);
     ExportGuard(leader_.clients, session->id).take_in(&*message);
     const Trace trace =
         leader_.requests->begin(wire::EnumNameQueryOp(message->op.type), session->id);
@@ -104,6 +106,7 @@ InodeId QueryService::target_of(const wire::QueryT& query) {
         case wire::QueryOp::GetNodes:
         case wire::QueryOp::AskMirror:
         case wire::QueryOp::GetTreeJobs:
+        case wire::QueryOp::ReadChanges:
         case wire::QueryOp::NONE: break;
     }
     return InodeId{};

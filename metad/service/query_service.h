@@ -9,6 +9,7 @@
 
 #include <memory>
 
+#include "metad/service/change_feed.h"
 #include "metad/service/leader.h"
 #include "metad/sessions/session_service.h"
 

@@ -208,6 +208,16 @@ std::unique_ptr<wire::JobClientT> ExportGuard::job_client() const {
 void ExportGuard::take_in(wire::MutationOpUnion& op) const {
     if (auto* job = op.AsStartTreeJob()) job->client = job_client();
     if (auto* job = op.AsCancelTreeJob()) job->client = job_client();
+    if (auto* closed = op.AsClosed(); closed && export_) {
+        // A file that was moved out of the export must not cost the others their records.
+        std::erase_if(closed->files, [this](const wire::ClosedFile& file) {
+            return !ExportGuard(clients_, session_).check_inside(InodeId{file.ino()}).is_ok();
+        });
+        for (wire::ClosedFile& file : closed->files) {
+            if (ids_ && file.uid() != UINT32_MAX)
+                file = {file.ino(), wire::in_cluster(*ids_, file.uid(), false)};
+        }
+    }
     if (!hides_ids()) return;
     wire::SetAttrT* attrs = op.AsSetAttr();
     if (const auto* write = op.AsWriteInline()) attrs = write->attrs.get();

@@ -190,6 +190,7 @@ void FileLeases::complete_open(
     // The lock lease of a closed file would delay other sessions if its holder died.
     if (!shares) reply->lock_lease = locks_.opened(session, ino);
     reply->cacheable = shares && may_cache(session);
+    reply->logs_changes = clients_.leader.state.logs_changes();
     describe_lease(clients_, session, ino, reply);
     fill_layout(session.id, ino, writer && reply->lease == wire::LeaseMode::write, reply);
 }

@@ -420,6 +420,7 @@ void SessionService::end_attach(SessionId id,
     reply.clock_lead_ns = leader_.clock_lead();
     reply.roomy = clients_.chunkds.is_roomy();
     reply.nearly_full = !reply.roomy && clients_.chunkds.is_nearly_full();
+    reply.logs_changes = leader_.state.logs_changes();
     session->writer = writer_name(*leader_.state.session(id));
     reply.writer = session->writer.value;
     if (session->exported) reply.exported = std::make_unique<wire::ExportT>(*session->exported);
@@ -445,6 +446,7 @@ void SessionService::renew(LiveSession& session, const wire::RenewT& op, const A
     reply.clock_lead_ns = leader_.clock_lead();
     reply.roomy = clients_.chunkds.is_roomy();
     reply.nearly_full = !reply.roomy && clients_.chunkds.is_nearly_full();
+    reply.logs_changes = leader_.state.logs_changes();
     reply.nodes_version = leader_.state.nodes_version();
     if (op.nodes_version != reply.nodes_version) {
         reply.nodes = node_addresses(leader_, clients_.chunkds, op.nodes_version);

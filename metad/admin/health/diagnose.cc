@@ -504,6 +504,7 @@ std::vector<Problem> diagnose(const Facts& facts) {
     diagnose_deleted_data(facts, found);
     diagnose_cluster_time(facts, found);
     diagnose_snapshots(facts, found);
+    diagnose_changes(facts.changes, found);
     const auto leader = facts.seen.find(metad_name(facts.group.leader));
     for (const auto& [name, seen] : facts.seen) {
         if (seen.fresh)

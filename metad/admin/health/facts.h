@@ -10,6 +10,7 @@
 #include "common/admin/api.h"
 #include "common/wire/messages.h"
 #include "metad/admin/health/access_facts.h"
+#include "metad/admin/health/change_health.h"
 #include "metad/admin/health/daemon_replies.h"
 #include "metad/admin/health/export_facts.h"
 #include "metad/jobs/snapshots/snapshot_trouble.h"
@@ -185,6 +186,7 @@ struct Facts {
     std::vector<SnapshotTrouble> snapshots;
     std::vector<StuckClient> stuck_clients;
     WriterFacts writers;
+    ChangeFacts changes;
     std::vector<std::string> recovery_directories;  // that contain files
     FullQuotas full_quotas;
     std::vector<DeletedDataHolder> deleted_data;

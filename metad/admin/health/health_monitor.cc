@@ -163,6 +163,7 @@ void HealthMonitor::counted(const ChunkCount& count) {
     }
     report.facts.writers = jobs_.writers.facts();
     report.facts.writers.incomplete = jobs_.incomplete.facts();
+    report.facts.changes = gather_changes(leader_);
     report.facts.deleted_data = deleted_data_.gather();
     jobs_.rollbacks.add_trouble(&report.facts.snapshots);
     jobs_.schedules.add_trouble(&report.facts.snapshots);

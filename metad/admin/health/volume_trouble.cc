@@ -25,7 +25,8 @@ bool knows_all(const Json& share, const Watched& nodes) {
 // Such a problem of `default` says so: it does not stand for that of another volume.
 bool is_of_one_volume(const ProblemKind& kind) {
     return kind.code.starts_with("MIRROR_") || kind.code.starts_with("SNAPSHOT_") ||
-           kind.code == "SYNCER_ONLY" || kind.code == "QUOTA_FULL" || kind.code == "CHUNKS_UNKNOWN";
+           kind.code == "SYNCER_ONLY" || kind.code == "QUOTA_FULL" ||
+           kind.code == "CHUNKS_UNKNOWN" || kind.code == "CHANGES_DROPPED";
 }
 
 Problem problem_of(const Json& said, const ProblemKind& kind, const VolumeFacts& volume) {

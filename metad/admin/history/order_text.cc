@@ -71,6 +71,7 @@ constexpr std::pair<std::string_view, std::string_view> kOrderPhrases[] = {
     {"DELETE /jobs/*", "cancel job {*}"},
     {"DELETE /trash", "purge the trash{ of path}"},
     {"POST /trash/restore", "restore{ path} from the trash{ to to}"},
+    {"PUT /changes/keep", "set the change log's retention{ to keep}{ in max_size}"},
     {"PUT /trash/time", "set the trash retention{ of path}{ to keep}"},
     {"POST /recovery/start", "start the repair"},
     {"POST /recovery/erasure-code", "rebuild missing shards"},

@@ -71,6 +71,13 @@ Json traffic_json(const ClientTraffic& traffic, Nanos now) {
     const bool counts = !traffic.release.empty();
     const auto known = [counts](const Json& value) { return counts ? value : Json(); };
     const Json unnamed = traffic.has_reported ? Json("3cbf8ef or older") : Json();
+    Json watch;
+    if (const auto& report = traffic.watch) {
+        watch = {{"lag_ms", report->lag_ns / kMillisecond},
+                 {"gaps", report->gaps},
+                 {"weakened", report->weakened},
+                 {"log_is_off", report->log_is_off}};
+    }
     return {{"release", counts ? Json(traffic.release) : unnamed},
             {"read_mbps", known(as_mbps(traffic.read.rate.per_second(now)))},
             {"write_mbps", known(as_mbps(traffic.written.rate.per_second(now)))},
@@ -83,7 +90,8 @@ Json traffic_json(const ClientTraffic& traffic, Nanos now) {
             {"stalled_on", Json::unless_empty(traffic.stalled_on)},
             {"kernel", Json::unless_empty(traffic.kernel)},
             {"restarts_after_crash", traffic.kernel.empty() ? Json() : Json(traffic.restarts)},
-            {"lost_in_crash", known(traffic.lost_in_crash)}};
+            {"lost_in_crash", known(traffic.lost_in_crash)},
+            {"inotify", watch}};
 }
 
 void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {

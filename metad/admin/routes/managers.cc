@@ -10,13 +10,14 @@ namespace lumeofs::metad {
 namespace {
 
 constexpr std::string_view kManagerRoutes[] = {
-    "GET /dirstat",           "GET /policy",        "PUT /policy",
-    "DELETE /policy",         "GET /quotas",        "PUT /quotas",
-    "DELETE /quotas",         "GET /trash/time",    "PUT /trash/time",
-    "GET /snapshots",         "POST /snapshots",    "DELETE /snapshots",
-    "POST /snapshots/rename", "GET /jobs",          "DELETE /jobs/*",
-    "GET /sessions",          "DELETE /sessions/*", "GET /tokens",
-    "POST /tokens",           "DELETE /tokens/*",   "POST /tokens/*/reissue",
+    "GET /dirstat",           "GET /policy",         "PUT /policy",
+    "DELETE /policy",         "GET /quotas",         "PUT /quotas",
+    "DELETE /quotas",         "GET /trash/time",     "PUT /trash/time",
+    "GET /snapshots",         "POST /snapshots",     "DELETE /snapshots",
+    "POST /snapshots/rename", "GET /jobs",           "DELETE /jobs/*",
+    "GET /sessions",          "DELETE /sessions/*",  "GET /tokens",
+    "POST /tokens",           "DELETE /tokens/*",    "POST /tokens/*/reissue",
+    "GET /changes",           "GET /changes/cursor",
 };
 
 }  // namespace

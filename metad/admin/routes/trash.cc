@@ -15,6 +15,7 @@
 #include "common/base/text.h"
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
+#include "metad/admin/routes/change_authors.h"
 #include "metad/admin/routes/tree_orders.h"
 #include "metad/admin/routes/user_scope.h"
 #include "metad/jobs/base/paths.h"
@@ -488,13 +489,17 @@ void list_trash_in(Office& at,
             next = entry->entry;
             if (!filter.shows(*entry) || !paths.is_at_or_below(*entry, path)) continue;
             const wire::AttrT attr = state.any_inode(entry->ino).value_or(wire::AttrT());
-            items.push_back({{"inode", entry->ino.value},
-                             {"path", paths.of(*entry) + (S_ISDIR(attr.mode) ? "/" : "")},
-                             {"size", attr.size},
-                             {"modified_at", date_text(FileTime(attr.mtime).ns())},
-                             {"uid", scope.user ? Json() : Json(attr.uid)},
-                             {"removed_at", date_text(static_cast<Nanos>(entry->entry))},
-                             {"until_at", date_text(entry->until)}});
+            const auto author = scope.user ? std::nullopt : state.trash_author(entry->entry);
+            items.push_back(
+                {{"inode", entry->ino.value},
+                 {"path", paths.of(*entry) + (S_ISDIR(attr.mode) ? "/" : "")},
+                 {"size", attr.size},
+                 {"modified_at", date_text(FileTime(attr.mtime).ns())},
+                 {"uid", scope.user ? Json() : Json(attr.uid)},
+                 {"removed_at", date_text(static_cast<Nanos>(entry->entry))},
+                 {"removed_by",
+                  author ? author_json(at.leader, {at.leader, request}, *author) : Json()},
+                 {"until_at", date_text(entry->until)}});
         }
         done(api_list(items, next != 0 && !state.trash_before(next, 1).empty() ? next : 0));
     });

@@ -35,9 +35,10 @@ struct ClientTraffic {
     std::string stalled_on;      // escaped
     uint64_t lost_in_crash = 0;  // files and directories
     Nanos loss_reported_at = 0;  // first, to this leader
-    std::vector<wire::LossFenceT> fences;  // with escaped groups
-    Nanos fenced_at = 0;                   // first reported, to this leader
-    std::vector<uint64_t> marked;          // files whose mark the cluster lacks
+    std::vector<wire::LossFenceT> fences;     // with escaped groups
+    Nanos fenced_at = 0;                      // first reported, to this leader
+    std::vector<uint64_t> marked;             // files whose mark the cluster lacks
+    std::optional<wire::WatchReportT> watch;  // of a mount with `-o inotify`
     Nanos activity_wanted_until = 0;
     std::optional<wire::ActivityT> activity;  // of the last renewal, while it is wanted
 
@@ -59,6 +60,12 @@ struct ClientTraffic {
         release = renewal.release.substr(0, kReleaseMax);
         kernel = excerpt(renewal.kernel, kReleaseMax);
         restarts = renewal.restarts;
+        watch.reset();
+        if (renewal.watch) {
+            watch = *renewal.watch;
+            watch->lag_ns = std::clamp<Nanos>(watch->lag_ns, 0, 365 * kDay);
+            watch->gap_age_ns = std::clamp<Nanos>(watch->gap_age_ns, 0, 365 * kDay);
+        }
         has_reported = true;
         activity.reset();
         if (renewal.activity && now < activity_wanted_until && is_bounded(*renewal.activity))

@@ -177,6 +177,8 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
      }},
     {"SNAPSHOT_SCHEDULE", [](Facts& f) { f.snapshots.emplace_back(); }},
     {"SNAPSHOT_ROLLBACK", [](Facts& f) { f.snapshots.emplace_back().is_rollback = true; }},
+    {"CHANGES_DROPPED", [](Facts& f) { f.changes.dropped_age = kHour; }},
+    {"INOTIFY_BEHIND", [](Facts& f) { f.changes.watchers.emplace_back().report.lag_ns = kMinute; }},
     {"MIRROR_SPLIT", [](Facts& f) { f.mirror.emplace().is_split = true; }},
     {"MIRROR_STOPPED", [](Facts& f) { f.mirror.emplace().trouble = "the line is down"; }},
     {"MIRROR_LATE", [](Facts& f) { f.mirror.emplace().lag = 2 * kMinute; }},

@@ -28,8 +28,9 @@ TEST_CASE("no question reads more than 2,000 rows in one task") {
         std::string path(route.text.substr(4, route.text.find(' ', 4) - 4));
         if (path.starts_with("/keys") || path.starts_with("/login/")) continue;  // it has none
         if (path.starts_with("/backup")) continue;                               // nor a folder
-        if (path.starts_with("/mirrors/")) continue;  // nor a second site
-        if (path == "/nodes/*/disks") continue;       // the chunkd answers it
+        if (path.starts_with("/mirrors/")) continue;                    // nor a second site
+        if (path == "/changes" || path == "/changes/cursor") continue;  // nor a change log
+        if (path == "/nodes/*/disks") continue;                         // the chunkd answers it
         if (path == "/volumes/*") path = "/volumes/default";
         if (path.find('*') != path.npos) path.replace(path.find('*'), 1, std::to_string(t.lost));
         questions.push_back({"GET", path});
