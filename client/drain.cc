@@ -34,6 +34,7 @@ std::string Drain::step() {
     NameLog& log = mount_.known_names_.log();
     mount_.pages.hold_reads(true);
     mount_.atimes_.tell();
+    mount_.files.report_closes();
     mount_.directories_.give_all_back();
     log.hurry(log.end());
     for (const auto& [ino, inode] : Inodes::Table(mount_.inodes_.all())) {

@@ -394,6 +394,17 @@ void OpenFiles::release(HandleId id) {
     if (!inode) return;
     inode->opens.keeps_locks &= locks_.has_any(file->ino);
     close_if_unused(inode);
+    closes_.released(*file);
+}
+
+void OpenFiles::close_at_once() {
+    lingers_ = false;
+    closes_.hurry();
+}
+
+void OpenFiles::stop() {
+    timer_.stop();
+    closes_.stop();
 }
 
 void OpenFiles::report_use(const wire::RecallT& question, bool has_waited) {

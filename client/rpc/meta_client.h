@@ -162,6 +162,7 @@ public:
     bool ready() const { return phase_ == Phase::ready; }
     bool roomy() const { return session_.roomy; }  // as the leader has said last
     bool nearly_full() const { return session_.nearly_full; }
+    bool logs_changes() const { return session_.logs_changes; }      // the change log is on
     uint64_t cluster_stop() const { return session_.cluster_stop; }  // its number; 0: it runs
     uint64_t session() const { return session_.number; }
     // The session's name at the chunkds.
@@ -202,6 +203,7 @@ private:
         Nanos lease_until = 0;
         bool roomy = false;
         bool nearly_full = false;
+        bool logs_changes = false;
         bool wants_activity = false;
         uint64_t cluster_stop = 0;
         std::vector<uint32_t> missing_pids;  // the leader asks whether they have exited

@@ -304,6 +304,7 @@ MetaClient::Session MetaClient::new_session() {
 
 void MetaClient::Session::extend(Nanos sent, const wire::MetaReplyT& reply) {
     roomy = reply.roomy;
+    logs_changes = reply.logs_changes;
     nearly_full = reply.nearly_full;
     if (reply.lease_time_ns == 0) return;  // it was not
     lease_until = std::max(lease_until, sent + shortened(static_cast<Nanos>(reply.lease_time_ns)));
@@ -422,6 +423,7 @@ void MetaClient::learn(const wire::MetaReplyT& reply) {
         }
     }
     if (reply.attr) observe_time(reply.attr->ctime_ns);
+    session_.logs_changes |= reply.logs_changes;
 }
 
 }  // namespace lumeofs::client

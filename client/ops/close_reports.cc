@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/ops/close_reports.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/wire/bounds.h"
+
+namespace lumeofs::client {
+namespace {
+
+constexpr size_t kUnreportedClosesMax = 65'536;  // while the leader is away
+constexpr size_t kCloseRequestsMax = 2;          // they take slots from the programs
+constexpr Nanos kCommitPoll = 10 * kMillisecond;
+
+}  // namespace
+
+void CloseReports::released(const Handle& file) {
+    if (!meta_.logs_changes() || !file.writer || waiting_.size() >= kUnreportedClosesMax) return;
+    const uint32_t uid = file.owner ? file.owner->uid : file.author ? file.author->uid : UINT32_MAX;
+    waiting_.push_back({file.inode, file.inode->last_change(), {file.ino.value, uid}});
+    if (!timer_.running() || interval_ == 0) send_committed();
+}
+
+void CloseReports::send_now() {
+    quiet_until_ = 0;
+    send_committed();
+}
+
+void CloseReports::hurry() {
+    interval_ = 0;
+    send_now();
+}
+
+void CloseReports::stop() {
+    hurry();
+    waiting_.clear();
+    timer_.stop();
+}
+
+void CloseReports::send_committed() {
+    if (!meta_.logs_changes()) waiting_.clear();
+    while (!waiting_.empty() && requests_ < kCloseRequestsMax && loop_.now() >= quiet_until_) {
+        wire::ClosedT op;
+        std::erase_if(waiting_, [&](const Close& one) {
+            const InodePtr inode = one.inode.lock();
+            if (inode && inode->lost) return true;
+            const bool is_committed =
+                !inode || !inode->dirty() || inode->unwritten.committed() >= one.last_change;
+            if (!is_committed || log_.position_of(InodeId{one.file.ino()}) != 0 ||
+                op.files.size() == kMaxClosedPerRequest)
+                return false;
+            op.files.push_back(one.file);
+            return true;
+        });
+        if (op.files.empty()) break;
+        if (op.files.size() < kMaxClosedPerRequest) quiet_until_ = loop_.now() + interval_;
+        wire::MutationOpUnion any;
+        any.Set(std::move(op));
+        ++requests_;
+        meta_.mutate(
+            Change::recovery, {}, std::move(any), [this](const MetaAnswer&) { --requests_; });
+    }
+    if (waiting_.empty()) return;
+    timer_.start(std::max(quiet_until_ - loop_.now(), kCommitPoll), [this] { send_committed(); });
+}
+
+}  // namespace lumeofs::client
