@@ -343,6 +343,17 @@ constexpr Command kCommands[] = {
      "Permanently delete trashed files at or under a path",
      "REMOTE --anyway --volume=VOLUME",
      purge_trash},
+    {"changes", "Record and list who changed which files", "--volume=VOLUME", keep_changes},
+    {"changes keep",
+     "Show or set how long changes are recorded",
+     "[RETENTION] --max-size=SIZE --volume=VOLUME",
+     keep_changes},
+    {"changes list",
+     "List the recorded changes at or under a path, oldest first",
+     "[REMOTE] --since=WHEN --after=CURSOR --cursor-file=FILE --user=USER --follow --links "
+     "--volume=VOLUME",
+     list_changes},
+    {"changes cursor", "Print the cursor at the log's end", "--volume=VOLUME", show_change_cursor},
 
     {"backup", "Show, take or restore metadata backups", "", show_backups},
     {"backup now",

@@ -16,7 +16,7 @@ constexpr Topic kTopics[] = {
     {"Data maintenance", " recovery rebalance gc scrub chunks chunk verify "},
     {"Files and directories",
      " file upload download ls cat clone rm chown job dirstat largest policy quota "},
-    {"Data protection", " snapshot versions trash backup synceronly mirror "},
+    {"Data protection", " snapshot versions trash changes backup synceronly mirror "},
     {"Clients and access", " sessions client token export key certificate audit sync "},
     {"Monitoring and API", " top oplog stats profile slow metrics api "},
 };
@@ -63,6 +63,8 @@ constexpr std::string_view kExamples[] = {
     "largest /home --depth 1",
     "top --by user",
     "top /mnt --by file",
+    "changes keep 7d",
+    "changes list /home/anna --since 2h",
     "trash time /home 7d",
     "trash restore /home/anna/notes.txt",
     "backup now --to /backup/lumeofs",

@@ -4,6 +4,8 @@
 #include <grp.h>
 #include <pwd.h>
 
+#include <map>
+
 #include "cli/format.h"
 
 namespace lumeofs::cli {
@@ -17,6 +19,15 @@ Result<uint64_t> owner_id_of(const std::string& text, bool is_user) {
     return Status(
         Errc::inval,
         format("this host has no {} '{}'; give its numeric ID", is_user ? "user" : "group", text));
+}
+
+std::string user_name(const Json& uid) {
+    if (uid.is_null()) return "-";
+    static std::map<uint64_t, std::string> known;
+    const auto [name, is_new] = known.try_emplace(uid.number(), uid.text());
+    if (const passwd* user = is_new ? getpwuid(static_cast<uid_t>(uid.number())) : nullptr)
+        name->second = user->pw_name;
+    return name->second;
 }
 
 Result<Ownership> parse_ownership(const std::string& text) {

@@ -6,12 +6,14 @@
 #include <optional>
 #include <string>
 
+#include "common/admin/json.h"
 #include "common/base/result.h"
 
 namespace lumeofs::cli {
 
 // As for chown(1), a name takes precedence over a number.
 Result<uint64_t> owner_id_of(const std::string& text, bool is_user);
+std::string user_name(const Json& uid);  // or the number; "-" for null
 
 struct Ownership {
     std::optional<uint32_t> uid, gid;

@@ -23,7 +23,7 @@ bool only_reads(const Arguments& typed) {
     return runs_one_of(typed, {list_directory, print_file, show_file, verify, show_sums}) ||
            runs_one_of(typed, {show_largest, show_policy, list_quotas, report_usage}) ||
            runs_one_of(typed, {list_snapshots, compare_snapshots, list_trash, list_locks}) ||
-           runs_one_of(typed, {list_versions});
+           runs_one_of(typed, {list_versions, list_changes});
 }
 
 // In a mount, `ls` must show the files that `rm` would delete.
@@ -61,7 +61,8 @@ std::vector<std::string> path_arguments(const Arguments& typed) {
 
 bool lists_volume(const Arguments& typed) {
     return (runs_one_of(typed, {list_trash, list_quotas, list_snapshots, list_jobs, cancel_job}) ||
-            runs_one_of(typed, {list_policies, keep_trash})) &&
+            runs_one_of(typed, {list_policies, keep_trash}) ||
+            runs_one_of(typed, {list_changes, keep_changes, show_change_cursor})) &&
            omits_all(typed, {"remote", "metads", "dir"});
 }
 
@@ -72,7 +73,8 @@ bool opens_session(const Arguments& typed) {
 }
 
 bool names_trash_entries(const Arguments& typed) {
-    return runs_one_of(typed, {list_trash, restore_trash, purge_trash, list_versions});
+    return runs_one_of(typed,
+                       {list_trash, restore_trash, purge_trash, list_versions, list_changes});
 }
 
 bool acts_on_links(const Arguments& typed) {

@@ -42,6 +42,8 @@ Run list_chunks, show_chunk, repair_chunk, show_file, verify;
 Run show_sums, show_policy, set_policy, remove_policy, list_snapshots, create_snapshot,
     delete_snapshot, rename_snapshot, list_trash, keep_trash, restore_trash, purge_trash;
 Run list_policies, lock_snapshot;
+// changes.cc: the change log
+Run list_changes, show_change_cursor, keep_changes;
 // versions.cc: one file in snapshots and in the trash
 Run list_versions;
 // quotas.cc: limits and usage

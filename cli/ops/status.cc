@@ -300,7 +300,7 @@ int list_clients(Call& call) {
         as_table("SESSION=id HOST=host MOUNT=mount KEY=key STATE=state CONNECTED=connected "
                  "OPEN=open_files OPS/S=ops_per_s SILENT=last_heard_ms OWES=owes RELEASE=release "
                  "UNWRITTEN=unwritten_bytes STALLED=stalled_ms KERNEL=kernel "
-                 "RESTARTABLE=restarts_after_crash"));
+                 "RESTARTABLE=restarts_after_crash INOTIFY_LAG=inotify.lag_ms"));
 }
 
 int evict_client(Call& call) { return call.tell("DELETE /sessions/*", record_text); }

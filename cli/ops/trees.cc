@@ -6,6 +6,7 @@
 #include "cli/change_summary.h"
 #include "cli/host_barrier.h"
 #include "cli/ops/ops.h"
+#include "cli/owners.h"
 #include "common/base/volume_words.h"
 
 namespace lumeofs::cli {
@@ -211,7 +212,19 @@ int rename_snapshot(Call& call) {
 }
 
 int list_trash(Call& call) {
-    const Show table = as_table("INO=inode REMOVED=removed_at SIZE=size PATH=path");
+    const Show table = [](const Json& list) {
+        std::vector<Json> items = list["items"].items();
+        bool has_authors = false;
+        for (Json& item : items) {
+            has_authors |= !item["removed_by"].is_null();
+            item.set("user", user_name(item["removed_by"]["uid"]));
+        }
+        return table_text(
+            items,
+            has_authors
+                ? "INO=inode REMOVED=removed_at BY=user HOST=removed_by.host SIZE=size PATH=path"
+                : "INO=inode REMOVED=removed_at SIZE=size PATH=path");
+    };
     return tell_about_path(call, "GET /trash", table, {{"limit", 1'000}});
 }
 
