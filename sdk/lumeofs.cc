@@ -101,6 +101,26 @@ int64_t lumeofs_readlink_async(
     return sdk::call_back(sdk::on(fs, work::readlink(path, target, capacity)), done, arg);
 }
 
+int64_t lumeofs_read_changes(lumeofs_fs fs,
+                             const char* path,
+                             int flags,
+                             uint64_t* cursor,
+                             lumeofs_change* changes,
+                             size_t capacity) {
+    return sdk::wait_for(sdk::on(fs, work::read_changes(path, flags, cursor, changes, capacity)));
+}
+int64_t lumeofs_read_changes_async(lumeofs_fs fs,
+                                   const char* path,
+                                   int flags,
+                                   uint64_t* cursor,
+                                   lumeofs_change* changes,
+                                   size_t capacity,
+                                   lumeofs_done done,
+                                   void* arg) {
+    return sdk::call_back(
+        sdk::on(fs, work::read_changes(path, flags, cursor, changes, capacity)), done, arg);
+}
+
 lumeofs_file lumeofs_open(lumeofs_fs fs, const char* path, int flags, uint32_t mode) {
     return sdk::wait_for(sdk::on(fs, work::open(path, flags, mode)));
 }

@@ -47,6 +47,29 @@ struct lumeofs_entry {
     char name[256];
 };
 
+// A record of the change log. Paths are relative to the directory that was asked about, which is
+// itself ".". The side of a rename that lies outside of it is "".
+struct lumeofs_change {
+    uint64_t cursor;  // continues after this record
+    int64_t time_ns;
+    uint64_t ino;
+    uint64_t replaced_ino;  // that had the new name of a rename, or 0
+    uint32_t kind;          // LUMEOFS_CHANGE_...; treat an unknown one as a gap
+    uint32_t type;          // of `ino`, as st_mode & S_IFMT
+    uint64_t reserved[4];   // zero
+    char path[4096];
+    char old_path[4096];  // of a rename
+};
+
+#define LUMEOFS_CHANGE_GAP 0  // changes are missing here: scan the directory
+#define LUMEOFS_CHANGE_ADDED 1
+#define LUMEOFS_CHANGE_REMOVED 2
+#define LUMEOFS_CHANGE_RENAMED 3
+#define LUMEOFS_CHANGE_WRITTEN 4
+#define LUMEOFS_CHANGE_CLOSED 5
+#define LUMEOFS_CHANGE_ATTRIBUTES 6
+#define LUMEOFS_CHANGE_EXCHANGED 7  // a rename after which `replaced_ino` has the old name
+
 // Flags. Each has a bit of its own, so one that is given to the wrong call is EINVAL.
 #define LUMEOFS_NOFOLLOW 0x01   // stat, setattr: a symbolic link itself is meant
 #define LUMEOFS_NOREPLACE 0x02  // rename: EEXIST if the new name is there
@@ -56,6 +79,8 @@ struct lumeofs_entry {
 #define LUMEOFS_SET_SIZE 0x20
 #define LUMEOFS_SET_ATIME 0x40
 #define LUMEOFS_SET_MTIME 0x80
+#define LUMEOFS_WAIT 0x100      // read_changes: if there is none, wait for up to a second
+#define LUMEOFS_FROM_NOW 0x200  // read_changes: only set the cursor, to the end of the log
 
 // --- the library
 
@@ -143,6 +168,26 @@ int64_t lumeofs_symlink_async(
 int64_t lumeofs_readlink(lumeofs_fs fs, const char* path, char* target, size_t capacity);
 int64_t lumeofs_readlink_async(
     lumeofs_fs fs, const char* path, char* target, size_t capacity, lumeofs_done done, void* arg);
+
+// --- the change log
+
+// Returns how many of `changes` it has filled with those below the directory `path`, oldest first,
+// and moves `*cursor` behind them. A cursor of 0 begins with the oldest that is kept; a result of 0
+// is the present end. ENODATA: the log is off. EPERM: the key does not allow root.
+int64_t lumeofs_read_changes(lumeofs_fs fs,
+                             const char* path,
+                             int flags,
+                             uint64_t* cursor,
+                             struct lumeofs_change* changes,
+                             size_t capacity);
+int64_t lumeofs_read_changes_async(lumeofs_fs fs,
+                                   const char* path,
+                                   int flags,
+                                   uint64_t* cursor,
+                                   struct lumeofs_change* changes,
+                                   size_t capacity,
+                                   lumeofs_done done,
+                                   void* arg);
 
 // --- files
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The work of each call of lumeofs.h, once for both of its forms (names.cc, files.cc).
+// The work of each call of lumeofs.h, once for both of its forms (names.cc, files.cc,
+// changes.cc).
 //
 // A function here runs on the program's thread. It checks and copies the arguments, and returns
 // what the loop is to do with them. Pure.
@@ -26,7 +27,10 @@ Result<Work> write(lumeofs_file file, const void* buffer, size_t size, uint64_t 
 Result<Work> sync(lumeofs_file file);
 Result<Work> close(lumeofs_file file);
 
-// --- for both files
+Result<Work> read_changes(
+    const char* path, int flags, uint64_t* cursor, lumeofs_change* changes, size_t capacity);
+
+// --- for all files
 
 lumeofs_attr shown(const client::Attr& attr);
 Status check_flags(int flags, int known);

@@ -496,6 +496,44 @@ TEST_CASE("a disconnect among busy threads answers every call, and leaves nothin
     CHECK(count_in("/proc/self/fd") <= descriptors + 6);
 }
 
+TEST_CASE("the change log is read below a directory, from a cursor") {
+    const Connected c(new_directory("logged"));
+    std::vector<lumeofs_change> room(2);
+    uint64_t cursor = 0;
+    const auto read = [&](int flags = 0) {
+        return lumeofs_read_changes(c.fs, "in", flags, &cursor, room.data(), room.size());
+    };
+    const auto news = [&] {
+        std::string text;
+        for (int64_t count = 0; (count = read()) > 0;) {
+            for (size_t i = 0; i < size_t(count); ++i)
+                text += std::to_string(room[i].kind) + room[i].old_path + ">" + room[i].path + " ";
+        }
+        return text;
+    };
+    REQUIRE(lumeofs_mkdir(c.fs, "in", 0755) == 0);
+    CHECK(read() == -ENODATA);
+    REQUIRE(shell("lumeofs changes keep 1h >/dev/null"));
+    REQUIRE(lumeofs_mkdir(c.fs, "in/old", 0755) == 0);
+    CHECK(lumeofs_read_changes(c.fs, "in", LUMEOFS_FROM_NOW, &cursor, nullptr, 0) == 0);
+    REQUIRE(lumeofs_symlink(c.fs, "target", "in/old/a") == 0);
+    REQUIRE(lumeofs_rename(c.fs, "in/old/a", "in/b", 0) == 0);
+    REQUIRE(lumeofs_rename(c.fs, "in/b", "outside", 0) == 0);
+    REQUIRE(lumeofs_remove(c.fs, "outside") == 0);
+    const lumeofs_attr mode = c.attr("in/old");
+    REQUIRE(lumeofs_setattr(c.fs, "in", LUMEOFS_SET_MTIME, &mode) == 0);
+    CHECK(news() == "1>old/a 3old/a>b 3b> 6>. ");
+    CHECK(read(LUMEOFS_WAIT) == 0);
+
+    REQUIRE(shell("lumeofs changes keep 0 >/dev/null && lumeofs changes keep 1h >/dev/null"));
+    CHECK(news() == "0> ");
+    CHECK(read(LUMEOFS_NOFOLLOW) == -EINVAL);
+    CHECK(lumeofs_read_changes(c.fs, "in", 0, &cursor, room.data(), 0) == -EINVAL);
+    const Connected squashed("/logged", "configs/squashed/client.key");
+    CHECK(lumeofs_read_changes(squashed.fs, "/", 0, &cursor, room.data(), 1) == -EPERM);
+    REQUIRE(shell("lumeofs changes keep 0 >/dev/null"));
+}
+
 TEST_CASE("without a cluster calls wait, or time out, or are ended by a disconnect") {
     const Connected hard(new_directory("away")), soft("/away", nullptr, "timeout=2");
     const Connected ending("/away", nullptr, "timeout=3");
