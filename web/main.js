@@ -5,6 +5,7 @@ import { access } from "./access.js";
 import { hasToken, needsToken, redraw, setToken, watch } from "./api.js";
 import { backups } from "./backups.js";
 import { capacity } from "./capacity.js";
+import { changes } from "./changes.js";
 import { cluster } from "./cluster.js";
 import { data } from "./data.js";
 import { disks } from "./disks.js";
@@ -13,7 +14,7 @@ import { events } from "./events.js";
 import { jobs } from "./jobs.js";
 import { nodes } from "./nodes.js";
 import { now } from "./now.js";
-import { command, note, problemTone, prose, state, tokenField, toneOf } from "./parts.js";
+import { addressWith, command, note, problemTone, prose, state, tokenField, toneOf } from "./parts.js";
 import { paintPlots } from "./plots.js";
 import { policies } from "./policies.js";
 import { settings } from "./settings.js";
@@ -22,8 +23,8 @@ import { clients, raft, slow } from "./tables.js";
 import { capital, clock, service, share, size } from "./words.js";
 
 const PAGES = {
-  now, nodes, disks, data, capacity, policies, snapshots, backups, jobs, clients, access, settings, raft, slow,
-  events,
+  now, nodes, disks, data, capacity, policies, snapshots, changes, backups, jobs, clients, access, settings, raft,
+  slow, events,
 };
 
 function route() {
@@ -143,7 +144,10 @@ addEventListener("click", ({ target }) => {
 });
 addEventListener("submit", (event) => {
   event.preventDefault();
-  setToken(event.target.querySelector("input").value.trim());
+  const { value } = event.target.querySelector("input");
+  const { parameter } = event.target.dataset;
+  if (parameter) location.hash = addressWith({ [parameter]: value });
+  else setToken(value.trim());
 });
 addEventListener("hashchange", () => redraw());
 addEventListener("resize", () => redraw());
