@@ -6,7 +6,7 @@ add_executable(lumeo_sim sim_main.cc planted.cc run.cc trouble.cc trouble_kinds.
     kernel.cc lease_watch.cc lock_book.cc lockers.cc name_kernel.cc name_history.cc namers.cc nester.cc
     program.cc keepers.cc keepers_snapshots.cc borrower.cc depositor.cc stripers.cc appender.cc pollers.cc
     volumes.cc pending_files.cc claimer.cc publisher.cc overwriter.cc launcher.cc uploader.cc loaders.cc
-    trouble_classes.cc class_watch.cc swapper.cc maintainer.cc
+    trouble_classes.cc class_watch.cc swapper.cc maintainer.cc change_watch.cc
     guarded_mount.cc loss_book.cc shell.cc shell_jobs.cc restart_faults.cc restarts.cc)
 set_target_properties(lumeo_sim PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
 target_link_libraries(lumeo_sim PRIVATE lumeo_simcluster)
@@ -46,6 +46,9 @@ lumeo_seeds(stripers 1 20 only-sharers,appenders,pollers,loaders)
 lumeo_seeds(publishers 1 60 only-publishers)
 lumeo_seeds(deployers 1 30 deployers,maintenance,kill,pause-leader,client-sleeps,reset,-all)
 lumeo_seeds(swappers 1 20 deployers,only-namers,kill,pause-leader,reset,-all)
+lumeo_seeds(changes 2 60 changes,namers,kill-namers,cut-namers,kill,pause-leader,reset,brief,-all)
+lumeo_test(sim_changes_mixed_long sim LONG simulator SECONDS 150
+    COMMAND ${sim} --jobs 1 --seeds 20 --faults changes,${bounded})
 lumeo_seeds(format_2 1 20 format-2,publishers,host-loss,cut-with-leader)
 lumeo_seeds(restarts 6 300 only-restarts,-all)
 lumeo_test(sim_restarts_mixed_long sim LONG simulator SECONDS 150

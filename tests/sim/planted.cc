@@ -92,6 +92,9 @@ constexpr PlantedBug kPlanted[] = {
      1,
      "maintenance,client-sleeps,cut-from-metads,sessions-live,-all"},
     {"metad.stored_exports_ignored", 0, 1, "deployers,maintenance,-all"},
+    // The change log.
+    {"ns.change_not_recorded", 0, 2, "changes,kill,brief,-all"},
+    {"ns.expired_cursor_without_gap", 0, 1, "changes,kill,brief,-all"},
     // Erasure coding.
     {"ns.job_is_unknown", 0, 5, "coding,kill,-all"},
     {"ns.stripe_id_reused", 0, 1, "coding,kill,-all"},

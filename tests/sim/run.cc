@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "common/base/release.h"
-#include "tests/sim/checkers.h"
+#include "tests/sim/change_watch.h"
 #include "tests/sim/class_watch.h"
 #include "tests/sim/keepers.h"
 #include "tests/sim/lease_watch.h"
@@ -78,6 +78,7 @@ public:
         shared_.is_brief = wishes.forces("brief") || only_restarts;
         if (only_restarts || wishes.forces("restarts"))
             restarts_ = make_restarts(cluster_, seed, wishes);
+        if (wishes.forces("changes")) changes_ = make_change_watch(cluster_, seed);
         choose_work();
         for (size_t client = 0; client < kClients && !only_restarts; ++client) {
             for (int i = 0; i < kActorsPerClient; ++i) {
@@ -148,6 +149,7 @@ private:
         if (shared_.namers) namers_.tick();
         keepers_.tick();
         if (shared_.maintainer) maintainer_.tick();
+        if (changes_) changes_->tick();
         lease_watch_.tick(namers_.directories());
         if (++steps_ % kStepsOfOperator == 0) trouble_.operate();
         for (size_t client = 0; client < cluster_.clients(); ++client) {
@@ -203,6 +205,7 @@ private:
         keepers_.finish();
         maintainer_.finish();
         if (restarts_) restarts_->finish();
+        if (changes_) changes_->finish();
         const Nanos finish_by = cluster_.world.now() + kFinishBound;
         while (good() && !all_finished()) {
             if (cluster_.world.now() > finish_by) return cluster_.fail("not live: " + unfinished());
@@ -227,6 +230,7 @@ private:
         }
         lockers_.check_end();
         if (restarts_) restarts_->check_end();
+        if (changes_) changes_->check_end();
         checkers_.quiet();
     }
 
@@ -234,6 +238,7 @@ private:
         return lockers_.unfinished().empty() && namers_.unfinished().empty() &&
                keepers_.unfinished().empty() && maintainer_.unfinished().empty() &&
                (!restarts_ || restarts_->unfinished().empty()) &&
+               (!changes_ || changes_->unfinished().empty()) &&
                std::all_of(
                    actors_.begin(), actors_.end(), [](const auto& a) { return a->finished(); });
     }
@@ -241,6 +246,7 @@ private:
     std::string unfinished() {
         std::string text = lockers_.unfinished() + namers_.unfinished() + keepers_.unfinished() +
                            maintainer_.unfinished() + (restarts_ ? restarts_->unfinished() : "");
+        if (changes_) text += changes_->unfinished();
         for (const auto& actor : actors_) {
             if (!actor->finished()) text += actor->state() + "; ";
         }
@@ -269,7 +275,8 @@ private:
     Keepers keepers_;
     Maintainer maintainer_;
     Trouble trouble_;
-    std::unique_ptr<Restarts> restarts_;  // may be null
+    std::unique_ptr<Restarts> restarts_;    // may be null
+    std::unique_ptr<ChangeWatch> changes_;  // likewise
     std::vector<std::unique_ptr<Actor>> actors_;
     std::vector<bool> going_;
     uint64_t steps_ = 0;

@@ -32,6 +32,7 @@ std::vector<Trouble::Row> Trouble::with_programs(std::vector<Row> faults) {
         {"zones", kAlone, true, nullptr, 0},     // chunkds share zones, and restart in others
         {"format-2", kAlone, true, nullptr, 0},  // see format()
         {"volumes", kAlone, true, nullptr, 0},   // a run of its own: volumes.h
+        {"changes", kAlone, true, nullptr, 0},   // the change log is on: change_watch.h
         {"restarts", kAlone, true, nullptr, 0},  // on two more clients: restarts.h
         {"only-restarts", kAlone, true, nullptr, 0},
         {"lockers", 4, true, &Trouble::lockers, 0},
