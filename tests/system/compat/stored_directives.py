@@ -16,6 +16,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 import stored_cluster
+import stored_format_3
 from lab import sh, until
 from observed_outputs import FOLLOWER, start_mirror
 from stored_cluster import CLUSTER, MOUNT, RELEASES, cli, format_of, query, read_record, sample_data
@@ -101,6 +102,9 @@ EFFECTS = {
         "host": host_at_another_address,
         "cluster_stop": lambda: query("api GET /cluster/stop")["since_at"],
         "tree_job": lambda: fields("job list", "kind", "state", "path", "done", "started_at"),
+        "gateway": lambda: fields("gateway list", "host", "url"),
+        "snapshot_lock": lambda: fields("snapshot list /locked", "name", "locked_until_at"),
+        "change_log": lambda: fields("changes keep", "keep_seconds", "max_bytes", "oldest_at"),
         "maintenance": lambda: fields("node show datanode-3", "state", "until_at"),
         "decommission": lambda: fields("api GET /nodes/datanode-4/decommission-status",
                                        "kind", "state"),
@@ -290,6 +294,17 @@ def order_features_of_format_3():
     cli("export set 10.0.7.0/24 /template --ro --squash all")
 
 
+def order_features_of_format_4():
+    cli("changes keep 7d --max-size 64M")
+    sh(f"mkdir {MOUNT}/locked {MOUNT}/buckets; lumeofs sync {MOUNT}")
+    cli("snapshot create /locked kept --lock 30d")
+    cli(f"token create --name gateway --gateway >{CLUSTER}/gateway.key")
+    os.chmod(CLUSTER / "gateway.key", 0o600)
+    cli(f"token create --name s3 --export /buckets --root --s3 >{CLUSTER}/s3.credentials")
+    with stored_format_3.s3_client():
+        until(lambda: query("gateway list")["items"])
+
+
 def store_states(release):
     cli("dev stop metad1")
     sh(f"cp -a {DATA_DIR} old")
@@ -319,6 +334,8 @@ def record(release):
     leave_trash_clock_behind()
     order_servers()
     order_volumes()
+    if format_of(release) >= 4:
+        order_features_of_format_4()
     if format_of(release) >= 3:
         order_features_of_format_3()
         interrupt_clients("/held")
