@@ -75,7 +75,9 @@ RecordChange TrashTime::save() const {
 
 std::optional<RecordChange> erase_one_ended_before(const Records& records, Nanos wall) {
     for (const DirectiveRow& row : all_rows(records)) {
-        if (row.kind == Kind::snapshot_schedule) continue;  // its `until` is a duration
+        // Other kinds have a duration in `until`.
+        if (row.kind != Kind::maintenance && row.kind != Kind::mute && row.kind != Kind::rebalance)
+            continue;
         if (row.until != 0 && row.until < wall) return RecordChange(row).as_erasure();
     }
     return std::nullopt;

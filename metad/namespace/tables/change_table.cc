@@ -2,6 +2,7 @@
 #include "metad/namespace/tables/change_table.h"
 
 #include <dirent.h>
+#include <sqlite3.h>
 
 #include <algorithm>
 #include <utility>
@@ -130,8 +131,13 @@ ChangeTable::ChangeTable(Db& db, LateTables& late) : db_(db), late_(late) {
     });
 }
 
+// SQLite has the schema in memory, so this runs no statement.
 bool ChangeTable::exists_in(Db& db) {
-    return Statement(db, "SELECT 1 FROM sqlite_master WHERE name='change_head'").start().next();
+    if (db.failed()) return false;
+    const int code = sqlite3_table_column_metadata(
+        db.handle(), nullptr, "change_head", nullptr, nullptr, nullptr, nullptr, nullptr, nullptr);
+    if (code != SQLITE_OK && code != SQLITE_ERROR) db.fail(Errc::io, sqlite3_errstr(code));
+    return code == SQLITE_OK;
 }
 
 void ChangeTable::create() {

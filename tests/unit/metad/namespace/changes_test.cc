@@ -308,7 +308,7 @@ TEST_CASE("change log: random changes give the tree, on any metad, and the index
     for (uint64_t seed = 0; seed < short_or_long(2, 12); ++seed) {
         CAPTURE(seed);
         LoggedChanges model(seed);
-        if (seed % 2 == 1) model.keep(kDay, 12'000);
+        if (seed % 2 == 1) model.keep(kDay, 24'000);
         ColdReplica cold(seed);
         sim::LoggedTree tree;
         for (int step = 0; step < 1'200; ++step) {
@@ -326,6 +326,7 @@ TEST_CASE("change log: random changes give the tree, on any metad, and the index
 
         const std::vector<ChangeRow> all = model.read_all({});
         REQUIRE(all.size() > ChangeTable::kBlockRecords);
+        CHECK((model.sm->change_log_head().early_time != 0) == (seed % 2 == 1));
         for (size_t i = 0; i < 20; ++i) {
             std::string path;
             for (size_t depth = 0; depth <= i % 3; ++depth) path += "/" + model.any_name();

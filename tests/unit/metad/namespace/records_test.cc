@@ -232,6 +232,7 @@ TEST_CASE("records: maintenance and mutes end at their time") {
     CHECK(!Maintenance::load(records, kChunkd, 200));
     CHECK(!Mute::load(records, {}, "X", 100));
     CHECK(shown(erase_one_ended_before(records, 100)) == "nothing");
+    CHECK(shown(erase_one_ended_before(stored({ChangeRetention{1, 1}.save()}), 100)) == "nothing");
     CHECK(shown(erase_one_ended_before(records, 101)) == "erase 5|0|X|100|0");
 }
 
