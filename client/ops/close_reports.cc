@@ -11,6 +11,7 @@ namespace {
 
 constexpr size_t kUnreportedClosesMax = 65'536;  // while the leader is away
 constexpr size_t kCloseRequestsMax = 2;          // they take slots from the programs
+constexpr size_t kClosesOfStream = 8;
 constexpr Nanos kCommitPoll = 10 * kMillisecond;
 
 }  // namespace
@@ -54,7 +55,9 @@ void CloseReports::send_committed() {
             return true;
         });
         if (op.files.empty()) break;
-        if (op.files.size() < kMaxClosedPerRequest) quiet_until_ = loop_.now() + interval_;
+        // A commit costs the metads as much as dozens of records, so a stream waits longer.
+        if (op.files.size() < kMaxClosedPerRequest)
+            quiet_until_ = loop_.now() + interval_ * (op.files.size() < kClosesOfStream ? 1 : 3);
         wire::MutationOpUnion any;
         any.Set(std::move(op));
         ++requests_;

@@ -34,7 +34,9 @@ Result<ChangeQuery> change_query_in(Leader& leader, const ApiRequest& request) {
     if (!given["after"].is_null()) {
         const auto numbers = cursor_in(request);
         if (!numbers || numbers->size() != 2 || numbers->front() > UINT32_MAX)
-            return Status(Errc::inval, "after must be a cursor of the change log");
+            return Status(Errc::inval,
+                          "after must be a cursor of the change log, not '" +
+                              given["after"].text().substr(0, kMaxNameBytes) + "'");
         query.after = ChangeCursor{static_cast<uint32_t>(numbers->front()), numbers->back()};
     }
     if (!given["since"].is_null()) {
