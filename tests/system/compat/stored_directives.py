@@ -297,7 +297,7 @@ def order_features_of_format_3():
 def order_features_of_format_4():
     cli("changes keep 7d --max-size 64M")
     sh(f"mkdir {MOUNT}/locked {MOUNT}/buckets; lumeofs sync {MOUNT}")
-    cli("snapshot create /locked kept --lock 30d")
+    cli("snapshot create /locked kept --lock 30d --anyway")  # the trash's clock lags by decades
     cli(f"token create --name gateway --gateway >{CLUSTER}/gateway.key")
     os.chmod(CLUSTER / "gateway.key", 0o600)
     cli(f"token create --name s3 --export /buckets --root --s3 >{CLUSTER}/s3.credentials")
