@@ -25,8 +25,10 @@ enum HeaderField : size_t {
     kRoot,
     kAliveAt,
     kLastHandle,
-    kFull
+    kRefusals
 };
+// The bits of kRefusals. Releases before 0.4.0 refuse a ledger with any of them.
+constexpr uint64_t kIsFull = 1, kIsReplaying = 2;
 enum ViewField : size_t { kViewNumber, kViewOf, kViewInode, kViewVia };
 // The high half of kHandleFlags has the user of its author plus one, or 0 if that is unknown.
 enum HandleField : size_t {
@@ -44,6 +46,7 @@ enum ChangeField : size_t { kChangedInode, kOfData, kOfNames, kWasClosed };
 enum LossField : size_t { kLossInode, kLossHandle, kLossGroup, kLossUser, kLossState, kLossNumber };
 enum PagesField : size_t { kPagedInode, kPagedVersion };
 enum GenerationField : size_t { kGenerationInode, kNodeGeneration };
+enum ReplaysField : size_t { kHasCursor, kLogGeneration, kLogAfter, kOwnSession, kReplayProcess };
 
 constexpr Nanos kSlowChecked = 500 * kMillisecond;
 
@@ -113,6 +116,16 @@ void read_loss(const CrashLedger::Record& record, wire::SavedLossesT* saved) {
     save_loss_record(key, entry, saved);
 }
 
+void read_replays(const CrashLedger::Record& record, wire::SavedMountT* state) {
+    state->replays = std::make_unique<wire::SavedReplaysT>();
+    state->replays->has_cursor = record.values[kHasCursor] != 0;
+    state->replays->generation = static_cast<uint32_t>(record.values[kLogGeneration]);
+    state->replays->after = record.values[kLogAfter];
+    state->replays->session = record.values[kOwnSession];
+    state->replays->process = static_cast<int32_t>(record.values[kReplayProcess]);
+    state->replays->thread = record.pid;
+}
+
 // It names no author, and so fences nobody.
 void read_change(const CrashLedger::Record& record, wire::SavedLossesT* saved) {
     if (record.values[kOfNames] != 0) saved->touched.push_back(record.values[kChangedInode]);
@@ -177,7 +190,8 @@ CrashLedger::CrashLedger(Loop& loop, Vfs& vfs, Grow grow, Nanos alive_at)
 }
 
 Result<wire::SavedClientT> CrashLedger::read(std::span<const Record> records) {
-    if (records.empty() || records[0].kind != Kind::header || records[0].values[kFull] != 0)
+    if (records.empty() || records[0].kind != Kind::header ||
+        (records[0].values[kRefusals] & ~kIsReplaying) != 0)
         return Status(Errc::corrupt, "the crashed client's record of open files is incomplete");
     wire::SavedClientT state;
     const auto& header = records[0].values;
@@ -204,6 +218,7 @@ Result<wire::SavedClientT> CrashLedger::read(std::span<const Record> records) {
 
 void CrashLedger::read_generations(std::span<const Record> records, wire::SavedMountT* state) {
     for (const Record& record : records) {
+        if (record.kind == Kind::replays) read_replays(record, state);
         if (record.kind != Kind::generation) continue;
         wire::SavedGenerationT& saved = wire::append(state->generations);
         saved.ino = record.values[kGenerationInode];
@@ -218,8 +233,9 @@ CrashLedger::Slot CrashLedger::add(const Record& record) {
         const size_t before = records_.size();
         const std::span<Record> grown = grow_(2 * before);
         if (grown.empty()) {
-            if (std::exchange(records_[0].values[kFull], 1) == 0)
+            if ((records_[0].values[kRefusals] & kIsFull) == 0)
                 LFS_LOG(warn, "out of memory: this client cannot be restarted after a crash");
+            records_[0].values[kRefusals] |= kIsFull;
             return 0;
         }
         records_ = grown;
@@ -264,6 +280,25 @@ void CrashLedger::note_generation(InodeId ino, uint32_t generation) {
     } else {
         records_[slot].values[kNodeGeneration] = generation;
     }
+}
+
+// A crash may tear the record. The thread is then outside any call, and a torn cursor gets a gap.
+void CrashLedger::note_replays(const wire::SavedReplaysT& replays) {
+    if (replays_ == 0) replays_ = add({Kind::replays});
+    if (replays_ == 0) return;
+    Record& record = records_[replays_];
+    record.values[kLogAfter] = replays.after;
+    record.values[kOwnSession] = replays.session;
+    record.values[kReplayProcess] = static_cast<uint64_t>(replays.process);
+    keep_order();
+    record.values[kLogGeneration] = replays.generation;
+    keep_order();
+    record.values[kHasCursor] = replays.has_cursor ? 1 : 0;
+    record.pid = replays.thread;
+    const bool refuses = replays.thread != 0 && !planted_bug("client.ledger_admits_old_release");
+    uint64_t& refusals = records_[0].values[kRefusals];
+    refusals = (refusals & ~kIsReplaying) | (refuses ? kIsReplaying : 0);
+    keep_order();
 }
 
 // The source of the mount may name only servers that have been replaced since.

@@ -42,7 +42,8 @@ public:
         pages,
         stores,
         generation,
-        loss
+        loss,
+        replays
     };
     struct Record {
         Kind kind = Kind::free;
@@ -56,6 +57,7 @@ public:
     // `alive_at` is that of the crashed client that it continues, if any.
     CrashLedger(Loop& loop, Vfs& vfs, Grow grow, Nanos alive_at = 0);
     static Result<wire::SavedClientT> read(std::span<const Record> records);
+    // The parts of the state that concern the kernel: generations and replays.
     static void read_generations(std::span<const Record> records, wire::SavedMountT* state);
     static constexpr size_t kFirstRecords = 1'024;
 
@@ -68,6 +70,8 @@ public:
     void view_counted(InodeId number);
     // The kernel gets this directory with another generation from now on. The default is 0.
     void note_generation(InodeId ino, uint32_t generation);
+    // While it names a thread, a release that does not know replays refuses this ledger.
+    void note_replays(const wire::SavedReplaysT& replays);
 
 private:
     using Slot = size_t;
@@ -92,6 +96,7 @@ private:
     std::map<InodeId, Slot> pages_;
     std::map<InodeId, Slot> stores_;  // files with KernelPages::has_stores
     std::set<std::string> metads_;
+    Slot replays_ = 0;
     uint64_t losses_seen_ = 0;
     Timer slow_timer_;
     Lifetime lifetime_;

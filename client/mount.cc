@@ -279,6 +279,7 @@ void Mount::report(wire::RenewT* renewal) {
     report_load(tracker.stats(), inodes_, renewal);
     renewal->kernel = kernel_release_;
     renewal->restarts = restarts_;
+    if (report_watch) renewal->watch = std::make_unique<wire::WatchReportT>(report_watch());
     renewal->confirms_stops = true;
     renewal->stop = meta_.cluster_stop();
     if (renewal->stop != 0) renewal->holding = why_stop_is_unconfirmed();

@@ -135,6 +135,7 @@ public:
     Salvage salvage{loop_, recovery_paths_, inodes_, changes, files, writer, options_};
     LossKeeper loss_keeper{loop_, known_names_, inodes_, options_};
     LockFence lock_fence{options_, meta_, inodes_, known_names_.log(), leases_, pages, locks};
+    std::function<wire::WatchReportT()> report_watch;  // set if the mount raises inotify events
 };
 
 }  // namespace lumeofs::client

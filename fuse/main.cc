@@ -34,6 +34,7 @@
 #include "fuse/callers/author_search.h"
 #include "fuse/guard/host_order.h"
 #include "fuse/guard/shared_guard.h"
+#include "fuse/inotify/inotify_events.h"
 #include "fuse/kernel/kernel_mount.h"
 #include "fuse/reach.h"
 #include "fuse/takeover.h"
@@ -192,7 +193,8 @@ Status look_for_refusal(RealLoop& loop, client::Vfs& vfs, int* looks) {
 void follow_export(RealLoop& loop, client::Vfs& vfs, MountOptions* options) {
     loop.run_and_wait([&] {
         const wire::ExportT* exported = vfs.exported();
-        if (exported && exported->read_only) options->mount_flags |= MS_RDONLY;
+        // Replays need a writable mount. The cluster refuses changes all the same.
+        if (exported && exported->read_only && !options->inotify) options->mount_flags |= MS_RDONLY;
         if (exported && exported->ids) options->mount_flags |= MS_NOSUID | MS_NODEV;
     });
 }
@@ -334,9 +336,14 @@ int serve(Session& session, RealLoop& loop, GuardLink& guard, const Task& usable
     if (!session.options().is_shared) prctl(PR_SET_PDEATHSIG, kGuardDied);
     const Task settle = [&] {
         if (!session.options().foreground) enter_mount_scope(session.options().mount_point);
+        if (session.events()) loop.run_and_wait([&] { session.events()->start(); });
         usable();
     };
-    if (session.announce()) session.serve(settle);
+    if (session.announce()) {
+        if (session.options().inotify)
+            loop.run_and_wait([&] { session.set_events(create_inotify_events(loop, session)); });
+        session.serve(settle);
+    }
     // After a signal the mount is still there, and the kernel uses its names until they expire.
     Nanos cached_for = 0;
     if (session.stopping()) {
@@ -362,7 +369,9 @@ void connect_to_session(Session* const& mounted, client::ClientOptions* options)
     };
     options->follow = [&mounted](client::DirectoryNews news) {
         MovedDirectories* moved = mounted ? mounted->moved_directories() : nullptr;
-        moved ? moved->hear(std::move(news)) : news.followed();
+        if (!moved) return news.followed();
+        if (!mounted->events()) return moved->hear(std::move(news));
+        mounted->events()->before_following(std::move(news));
     };
     options->directories = [&mounted](size_t most) {
         return mounted ? mounted->known_nodes().directories(most) : std::vector<uint64_t>();
@@ -445,6 +454,11 @@ int run_client(Result<MountOptions> options, OwnedFd link) {
     if (!options) fail_to_take_over(guard, options.status());
     options->mount_point = start->message.mount_point;
     options->is_shared = start->message.shared;
+    if (options->inotify && geteuid() != 0) {
+        const Status refused(Errc::perm, "option inotify needs a mount by root");
+        if (start->message.kind != GuardLink::Kind::start_first) fail_to_take_over(guard, refused);
+        return fail_to_mount(guard, refused);
+    }
     return run(std::move(*options), guard, *start);
 }
 

@@ -13,12 +13,12 @@ from collections import defaultdict
 from ..prerequisites import require_packages
 from ..rig.commands import RUN_ERRORS, prepare
 from ..rig.settings import Hardware
-from . import change_log, caches, changes, classes, copies, disks, growth, repair
+from . import change_log, caches, changes, classes, copies, disks, events, growth, repair
 from .support import Outcome, Site
 
 CASES = {
     case.__name__.replace("_", "-"): case
-    for topic in (change_log, changes, copies, caches, growth, disks, repair, classes)
+    for topic in (change_log, changes, copies, caches, growth, disks, repair, classes, events)
     for case in topic.CASES
 }
 

@@ -244,6 +244,14 @@ void raise_size(int fd, uint64_t node, uint64_t size) {
         LFS_LOG(debug, "the kernel takes no size of node {}: {}", node, std::strerror(errno));
 }
 
+// A STORE of no bytes ends when the kernel has searched for the node.
+bool has_node(int fd, uint64_t node) {
+    fuse_notify_store_out store = {node, 0, 0, 0};
+    fuse_out_header header = {sizeof header + sizeof store, FUSE_NOTIFY_STORE, 0};
+    const iovec parts[] = {{&header, sizeof header}, {&store, sizeof store}};
+    return writev(fd, parts, std::size(parts)) >= 0 || errno != ENOENT;
+}
+
 bool expire_name(int fd, uint64_t directory, const std::string& name) {
     constexpr uint32_t kExpireOnly = 1;
     fuse_notify_inval_entry_out entry = {

@@ -73,6 +73,9 @@ Bytes statx_reply(const client::Attr& attr);
 // Makes the kernel's size of a file at least `size`. It may wait for the lock of the last page.
 void raise_size(int fd, uint64_t node, uint64_t size);
 
+// Whether the kernel has this node now. The question changes nothing.
+bool has_node(int fd, uint64_t node);
+
 // The kernel is to ask before it uses the name again. It waits for the lock of the directory.
 // False: the kernel has refused the order.
 bool expire_name(int fd, uint64_t directory, const std::string& name);

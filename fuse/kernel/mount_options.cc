@@ -117,6 +117,12 @@ constexpr Word kWords[] = {
      "leave the mount disconnected if the client crashes",
      [](MountOptions& to) { to.restarts = false; }},
     {"idmap", "allow id-mapped mounts of this one", [](MountOptions& to) { to.idmap = true; }},
+    {"inotify",
+     "raise inotify events for the changes of other hosts",
+     [](MountOptions& to) { to.inotify = true; }},
+    {"noinotify",
+     "raise them only for changes through this mount (the default)",
+     [](MountOptions& to) { to.inotify = false; }},
     {"acl", "enforce POSIX ACLs (the default)", [](MountOptions& to) { to.acl = true; }},
     {"noacl",
      "check only mode bits, which needs fewer requests",
@@ -286,6 +292,17 @@ Status apply_option(const std::string& option, MountOptions* options) {
     return wrong("unknown mount option '" + option + "' (see lumeofs-fuse --help)");
 }
 
+Status check_inotify(const MountOptions& options) {
+    if (!options.inotify) return ok_status();
+    if ((options.mount_flags & MS_RDONLY) != 0) {
+        return wrong(
+            "option inotify does not work with ro: use a read-only key or a read-only bind mount");
+    }
+    // The kernel then names no group in most requests, and the second barrier needs it (V1).
+    if (options.idmap) return wrong("option inotify does not work with idmap");
+    return ok_status();
+}
+
 }  // namespace
 
 Status parse_source(const std::string& source, client::ClientOptions* options) {
@@ -325,7 +342,7 @@ std::string options_in_force(const MountOptions& options) {
     all.insert(
         {{"restart", "restart"}, {"sync_close", "nosync_close"}, {"sole_writer", "nosole_writer"}});
     all.insert({{"subdir", "subdir=" + options.client.subdir}, {"log_level", "log_level=info"}});
-    all.insert({"on_loss", "on_loss=author"});
+    all.insert({{"on_loss", "on_loss=author"}, {"inotify", "noinotify"}});
     for (const Number& number : kNumbers) {
         const auto get = [&](auto field) { return static_cast<uint64_t>(options.client.*field); };
         const std::string name = number.name;
@@ -374,6 +391,7 @@ Result<MountOptions> parse_mount_options(const std::vector<std::string>& args) {
             "a source and a directory are expected: lumeofs-fuse HOST[,HOST…][:[@VOLUME]/PATH] "
             "DIR");
     }
+    LFS_TRY(check_inotify(options));
     options.source = given["SOURCE"];
     options.mount_point = given["DIR"];
     const std::string subdir = std::exchange(options.client.subdir, "");  // of -o

@@ -42,6 +42,7 @@ struct MountOptions {
     bool upgrades = true;    // not an option: lumeofs-embedded has servers in the same process
     bool is_shared = false;  // not an option: other guards stand by
     bool idmap = false;
+    bool inotify = false;
     bool acl = true;
     bool sync_close = false;
     bool sole_writer = false;

@@ -10,6 +10,8 @@ namespace {
 
 constexpr uint32_t kParallelDirectWrites = 1u << 6;  // not in older headers
 
+}  // namespace
+
 fuse_entry_out to_entry_out(const fuse_entry_param& entry) {
     const auto fraction_ns = [](double seconds) {
         return static_cast<uint32_t>((seconds - std::floor(seconds)) * double{kSecond});
@@ -38,8 +40,6 @@ fuse_entry_out to_entry_out(const fuse_entry_param& entry) {
     out.attr.blksize = static_cast<uint32_t>(attr.st_blksize);
     return out;
 }
-
-}  // namespace
 
 fuse_open_out to_open_out(const fuse_file_info& info) {
     fuse_open_out out = {};

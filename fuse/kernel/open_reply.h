@@ -15,6 +15,7 @@
 
 namespace lumeofs::fusefs {
 
+fuse_entry_out to_entry_out(const fuse_entry_param& entry);
 fuse_open_out to_open_out(const fuse_file_info& info);
 // As fuse_reply_open and fuse_reply_create.
 int reply_open(fuse_req_t request, const fuse_file_info& info);

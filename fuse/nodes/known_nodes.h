@@ -84,6 +84,7 @@ public:
     InodeId add_stand_in(InodeId directory, const Place& place);
     std::vector<InodeId> stood_in_at(const Place& place) const;             // the directories
     static constexpr uint64_t spare_number() { return kFirstStandIn - 1; }  // nor is this one
+    InodeId unused_number() { return InodeId{next_stand_in_++}; }           // it stands for nothing
     static bool is_stand_in(InodeId node) { return node.value >= kFirstStandIn; }
     InodeId inode_of(InodeId node) const { return is_stand_in(node) ? stood_for(node) : node; }
 

@@ -2,11 +2,6 @@
 #include "fuse/nodes/walk.h"
 
 #include <fcntl.h>
-#include <linux/openat2.h>
-#include <sys/mount.h>
-#include <sys/stat.h>
-#include <sys/syscall.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -14,52 +9,12 @@
 #include <filesystem>
 #include <thread>
 
+#include "fuse/nodes/own_mount.h"
+
 namespace lumeofs::fusefs {
 namespace {
 
 constexpr int kWalks = 4;  // in a row, while the kernel does not move a directory
-
-constexpr uint64_t kInside = RESOLVE_BENEATH | RESOLVE_NO_XDEV;
-
-int open_path(int from, const std::string& path, uint64_t resolve) {
-    open_how how = {O_PATH | O_CLOEXEC, 0, resolve | RESOLVE_NO_SYMLINKS};
-    return static_cast<int>(syscall(SYS_openat2, from, path.c_str(), &how, sizeof how));
-}
-
-// Root walks in a copy of the mount, so that umount(8) does not find it busy.
-int open_root(const std::string& mount_point) {
-    const int root = open_path(AT_FDCWD, mount_point, 0);
-    if (root < 0) return root;
-    const int copy = open_tree(root, "", AT_EMPTY_PATH | OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
-    if (copy >= 0) close(root);
-    return copy >= 0 ? copy : root;
-}
-
-bool is_on(int descriptor, dev_t device) {
-    struct statx its = {};
-    return statx(descriptor, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &its) == 0 &&
-           makedev(its.stx_dev_major, its.stx_dev_minor) == device;
-}
-
-struct NodeHandle {  // the file_handle of a FUSE node
-    uint32_t bytes = 12, type = 0x81;
-    uint32_t high = 0, low = 0, generation = 0;
-};
-
-// Wherever the kernel has it. Only root may.
-int open_node(int mount, uint64_t number, uint32_t generation) {
-    NodeHandle handle{.high = static_cast<uint32_t>(number >> 32),
-                      .low = static_cast<uint32_t>(number),
-                      .generation = generation};
-    return static_cast<int>(syscall(SYS_open_by_handle_at, mount, &handle, O_PATH | O_DIRECTORY));
-}
-
-uint64_t number_of(int descriptor) {
-    NodeHandle handle;
-    int mount = 0;
-    syscall(SYS_name_to_handle_at, descriptor, "", &handle, &mount, AT_EMPTY_PATH);
-    return uint64_t{handle.high} << 32 | handle.low;
-}
 
 // If the kernel has dropped the name, " (deleted)" ends it. So it is not in a successor's way.
 std::string name_in_kernel(int descriptor) {

@@ -19,6 +19,9 @@ namespace {
 void tell_attr(const RequestPtr& request, const client::Attr& attr, bool asked) {
     Session& s = request->session();
     if (!S_ISREG(attr.mode)) return request->attr(attr);
+    if (ChangeEvents* events = s.events();
+        events && events->delays_attributes(attr.ino, [=] { tell_attr(request, attr, asked); }))
+        return;
     if (!s.notifier()) {
         client::Attr shown = attr;
         if (s.vfs().parts().pages.may_be_mapped(attr.ino)) client::show_at_least_one_block(&shown);

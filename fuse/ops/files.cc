@@ -13,6 +13,7 @@ namespace {
 // The answer to a copy has 32 bits for its length. Programs ask for the rest, as copy_file_range(2)
 // may copy less than it was asked for.
 constexpr size_t kCopyMax = size_t{1} << 30;
+constexpr int kOpensProgram = 040;  // the kernel's FMODE_EXEC
 
 void create_file(
     fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode, fuse_file_info* info) {
@@ -34,11 +35,14 @@ void open_file(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
     Session& s = session_of(req);
     s.run_at(req, "open", {ino}, [=, &s, info = *info](RequestPtr r) {
         const auto& caller = r->caller();
+        const auto answer = [=, &s](Request& q, const client::Opened& opened) {
+            if (!s.events() || (info.flags & kOpensProgram) == 0) return q.opened(opened, info);
+            s.events()->before_exec(s.inode(ino), opened.handle, [=] { r->opened(opened, info); });
+        };
         s.vfs().open(caller,
                      s.inode(ino),
                      static_cast<uint32_t>(info.flags),
-                     done_with_inode<client::Opened>(
-                         r, [info](Request& q, auto& opened) { q.opened(opened, info); }));
+                     done_with_inode<client::Opened>(r, answer));
     });
 }
 

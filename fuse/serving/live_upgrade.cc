@@ -57,6 +57,7 @@ void LiveUpgrade::start_for_guard() {
 void LiveUpgrade::enter(Phase phase) {
     phase_ = phase;
     phase_since_ = loop_.now();
+    replays_awaited_since_ = 0;
     if (phase == Phase::preparing) drain_.prepare();
 }
 
@@ -73,8 +74,17 @@ void LiveUpgrade::poll() {
         return cancel(
             "write-back has not reduced the unwritten data for 30 s; see `lumeofs status`");
     if (phase_ == Phase::preparing && spent > kPreparedAtLeast && drain_.is_prepared())
-        enter(Phase::draining);
+        end_replays();
     if (phase_ == Phase::draining) drain();
+}
+
+// Before any request is held, because its caller may have a lock that the replay needs (V1).
+void LiveUpgrade::end_replays() {
+    const bool is_paused = !session_.events() || session_.events()->pause();
+    if (is_paused && session_.barrier().is_clear()) return enter(Phase::draining);
+    if (replays_awaited_since_ == 0) replays_awaited_since_ = loop_.now();
+    if (loop_.now() - replays_awaited_since_ > kLastDrain)
+        cancel("the mount kept waiting for an inotify event to be raised");
 }
 
 // --- the pause
@@ -146,6 +156,7 @@ void LiveUpgrade::hand_over() {
     for (Bytes& request : session_.repeatable_requests())
         wire::append(state.requests).bytes = std::move(request);
     for (const Held& one : held_) wire::append(state.requests).bytes = one.request;
+    state.replays = session_.barrier().save();
     state.upgrade_request = request_;
     state.paused_at_ns = phase_since_;
     const Bytes bytes = wire::encode_local(state);
@@ -202,6 +213,7 @@ void LiveUpgrade::fail(const std::string& why) {
     const Answer answer = std::exchange(answer_, nullptr);
     end();
     drain_.cancel();
+    if (session_.events()) session_.events()->resume();
     serve_held();
     if (answer) answer({{"error", why}});
 }

@@ -2,7 +2,7 @@
 // LiveUpgrade: one client hands the mount over to the next (docs/design/HANDOVER.md).
 //
 //   starting   the guard executes the installed program, which checks its options
-//   preparing  the kernel's cached names expire, and data is written back
+//   preparing  the kernel's cached names expire, data is written back, and replays end
 //   draining   new requests are held until the client is drained; if that takes long they are
 //              served, and it tries again with more patience
 //
@@ -21,6 +21,7 @@
 #include "common/admin/json.h"
 #include "common/env/loop.h"
 #include "fuse/guard/guard_link.h"
+#include "fuse/serving/replay_barrier.h"
 
 namespace lumeofs::fusefs {
 
@@ -51,6 +52,7 @@ private:
 
     void poll();
     void enter(Phase phase);
+    void end_replays();
     void drain();
     void serve_needed();
     void serve_held();
@@ -64,6 +66,7 @@ private:
     client::Drain drain_;
     Phase phase_ = Phase::idle;
     Nanos phase_since_ = 0;
+    Nanos replays_awaited_since_ = 0;
     Nanos patience_ = 0;  // of this attempt to drain
     Answer answer_;       // null if the guard has asked
     Bytes request_;       // the one to answer, as the kernel sent it

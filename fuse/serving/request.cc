@@ -131,6 +131,8 @@ void Request::entry(const client::Attr& attr, const Place& place) {
     param.generation = session_.known_nodes().generation(attr.ino);
     param.attr.st_ino = session_.vfs().shown_number(attr.ino).value;
     if (KnownNodes::is_stand_in(place.parent)) param.entry_timeout = 0;  // no order finds it
+    if (ChangeEvents* events = session_.events(); events && events->replays_at(place))
+        param.entry_timeout = 0;
     if (fuse_reply_entry(take(), &param) == 0) session_.named(attr, place);
 }
 
@@ -154,6 +156,7 @@ void Request::trial_entry(uint64_t node) {
 
 void Request::attr(const client::Attr& attr) {
     session_.known_nodes().seen(attr);
+    if (ChangeEvents* events = session_.events()) events->attributes_sent(attr);
     client::Attr shown = attr;
     shown.ino = session_.vfs().shown_number(attr.ino);
     if (facts_.statx) return bytes(statx_reply(shown));

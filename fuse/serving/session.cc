@@ -66,6 +66,7 @@ Session::~Session() {
     control_.reset();
     copies_->wait();
     inspector_.reset();
+    events_.reset();
     telling_.reset();
     if (session_) fuse_session_destroy(session_);
 }
@@ -114,6 +115,7 @@ void Session::serve(const Task& usable) {
         unmount_timer_.repeat(kUnmountLook, [this, kubelet] {
             kubelet->tick();
             stale_retries_.tick();
+            barrier_.tick();
             if (std::exchange(quiet_, true)) let_unmount();
         });
         receive();
@@ -134,6 +136,8 @@ void Session::serve(const Task& usable) {
         groups_.reset();
         signalled_.clear();
         control_.reset();
+        if (events_) events_->end();
+        barrier_.set_ledger(nullptr);
         ledger_.reset();
         if (!telling_) return;
         telling_->expiry.end();
@@ -222,7 +226,32 @@ bool Session::receive_one() {
     return false;
 }
 
+bool Session::stops_at_barrier(View request) {
+    const ReplayBarrier::Origin origin = barrier_.origin_of(request);
+    if (origin == ReplayBarrier::Origin::program) return false;
+    dispatched_ = request;
+    const auto& header = *reinterpret_cast<const fuse_in_header*>(request.data());
+    if (origin == ReplayBarrier::Origin::own_replay && events_) {
+        events_->answer(request);
+    } else {
+        reply(header.unique, ReplayBarrier::refusal_of(header.opcode));
+    }
+    return true;
+}
+
+bool Session::reply(uint64_t unique, int error, View body) {
+    fuse_out_header header = {static_cast<uint32_t>(sizeof header + body.size()), -error, unique};
+    iovec parts[] = {{&header, sizeof header}, {const_cast<uint8_t*>(body.data()), body.size()}};
+    return write_reply(fuse_session_fd(session_), parts, body.empty() ? 1 : 2, this) >= 0;
+}
+
+bool Session::kernel_has(InodeId node) const {
+    return has_node(fuse_session_fd(session_), number(node));
+}
+
+// Every request passes here, also one that a predecessor has left or the kernel sends again.
 void Session::dispatch(std::span<uint8_t> request) {
+    if (stops_at_barrier(request)) return;
     auto* header = reinterpret_cast<fuse_in_header*>(request.data());
     raw_ = read_raw(*header, request.size(), init_flags_);
     if (raw_.may_have_run) return fail_request(fuse_session_fd(session_), header->unique);

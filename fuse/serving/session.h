@@ -106,6 +106,9 @@ public:
     GroupLookup* groups() { return groups_.get(); }          // likewise, or if no loss fences
     ThreadInspector& inspector() { return *inspector_; }
     LiveUpgrade& upgrade() { return upgrade_; }
+    ReplayBarrier& barrier() { return barrier_; }
+    ChangeEvents* events() { return events_.get(); }  // null without -o inotify
+    void set_events(std::unique_ptr<ChangeEvents> events) { events_ = std::move(events); }
     SecondTries& second_tries() { return second_tries_; }
     StaleRetries& stale_retries() { return stale_retries_; }
     // All null on a mount that cannot tell its kernel anything.
@@ -180,6 +183,10 @@ public:
 
     void reply_to_read(fuse_req_t req, const client::ReadData& data, size_t requested);
 
+    // For a request that libfuse has not seen. False: the kernel has not taken the reply.
+    bool reply(uint64_t unique, int error, View body = {});
+    bool kernel_has(InodeId node) const;
+
     // `req` is answered next.
     void answering(fuse_req_t req);
 
@@ -205,6 +212,7 @@ private:
     void take_from_kernel(Nodes nodes, Task then);
     void start_kernel_caches(Task done);
     void lead_second_try(const RequestPtr& request, InodeId directory, Task then);
+    bool stops_at_barrier(View request);
     void receive();
     void receive_batch();
     bool await_request();
@@ -236,6 +244,8 @@ private:
     KnownNodes known_nodes_;
     SecondTries second_tries_{loop_, known_nodes_};
     StaleRetries stale_retries_{loop_, vfs_};
+    ReplayBarrier barrier_;
+    std::unique_ptr<ChangeEvents> events_;
     LiveUpgrade upgrade_{loop_, *this, guard_};
     std::vector<Bytes> inherited_;  // requests that a predecessor has left
     SharedMemory ledger_memory_;

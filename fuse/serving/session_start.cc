@@ -200,6 +200,8 @@ void Session::restore(wire::SavedMountT& state) {
     is_successor_ = true;
     alive_at_ = state.client->alive_at_ns;
     upgrade_.inherit(state);
+    if (state.replays) state.replays->has_cursor &= options_.inotify;
+    if (state.replays) barrier_.restore(*state.replays);
     follows_crash_ = !state.nodes;
     if (state.nodes) known_nodes_.restore(*state.nodes);
     for (const auto& one : state.generations)
@@ -239,6 +241,7 @@ void Session::start_ledger() {
         return grown ? ledger_records(ledger_memory_, init_flags_) : std::span<LedgerRecord>();
     };
     ledger_ = std::make_unique<client::CrashLedger>(loop_, vfs_, grow, alive_at_);
+    barrier_.set_ledger(ledger_.get());
     known_nodes_.generations().watch([this](InodeId ino, uint32_t generation) {
         if (ledger_) ledger_->note_generation(ino, generation);
     });

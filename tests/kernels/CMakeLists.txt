@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The client on other kernels: feigned ones in CI, and Debian's own in QEMU. See README.md.
 set(feigned tests/support/with-cluster --metads 1 --chunkds 1 ${PYTEST} -rx tests/kernels)
-lumeo_cluster_test(kernels_feigned 100 ${feigned} -k "not 5.15 and not 64k")
+lumeo_cluster_test(kernels_feigned 100 ${feigned} -k "not 5.15 and not 64k and not inotify")
 lumeo_cluster_test(kernels_feigned_long 150 LONG kernels ${feigned})
 foreach(series 6.1 6.12)
     lumeo_test(kernel_${series} system LONG kernels SECONDS 1200 COMMAND

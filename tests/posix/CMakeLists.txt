@@ -21,6 +21,8 @@ lumeo_cluster_test(posix_sole_writer 200 LONG system
 # Most cases run in private directories. Here every call commits, as in an existing directory.
 lumeo_cluster_test(posix_committed 100 LONG system
     tests/support/with-cluster tests/posix/two_mounts -o dirsync,sync_close --ci)
+lumeo_cluster_test(posix_inotify 100 LONG system
+    tests/support/with-cluster tests/posix/two_mounts --inotify --ci)
 
 set(LUMEO_PJDFSTEST "" CACHE PATH "A built pjdfstest, which the long tier then runs")
 if(LUMEO_PJDFSTEST)
@@ -28,4 +30,6 @@ if(LUMEO_PJDFSTEST)
         lumeo_cluster_test(pjdfstest_${option} 300 LONG system env PJDFSTEST=${LUMEO_PJDFSTEST}
             tests/support/with-cluster tests/posix/two_mounts -o ${option} --pjdfstest)
     endforeach()
+    lumeo_cluster_test(pjdfstest_inotify 300 LONG system env PJDFSTEST=${LUMEO_PJDFSTEST}
+        tests/support/with-cluster tests/posix/two_mounts --inotify --pjdfstest)
 endif()

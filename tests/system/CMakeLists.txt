@@ -33,6 +33,9 @@ lumeo_cluster_test(firsthour 130 tests/system/firsthour/run units timers_logs_an
 lumeo_cluster_test(hosts_long 300 LONG system tests/system/hosts/run)
 lumeo_cluster_test(http_long 65 LONG system tests/system/http/run)
 lumeo_cluster_test(http 30 tests/system/http/run --mebibytes 32 --rest 0.2)
+lumeo_cluster_test(inotify_long 150 LONG system tests/system/inotify/run)
+lumeo_cluster_test(inotify 15 tests/system/inotify/run as_local late_events identity stray_thread)
+lumeo_cluster_test(inotify_from_release 40 LONG upgrade tests/system/inotify/run old_release)
 lumeo_cluster_test(input 10 tests/system/input/run)
 lumeo_cluster_test(input_hung_mount 10 LONG system tests/system/input/run hung_mount)
 lumeo_cluster_test(losses_long 200 LONG system tests/system/losses/run
@@ -133,4 +136,4 @@ lumeo_cluster_test(upgrade_from_3cbf8ef 700 LONG old-releases tests/system/upgra
 lumeo_cluster_test(migration 600 LONG old-releases tests/system/compat/migration)
 # These compile a release first, which would starve another suite's cluster.
 set_tests_properties(upgrade_from_release upgrade_from_0.2.0 upgrade_from_3cbf8ef migration
-    PROPERTIES RUN_SERIAL ON)
+    inotify_from_release PROPERTIES RUN_SERIAL ON)

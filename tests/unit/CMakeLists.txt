@@ -175,7 +175,7 @@ lumeo_planted(outage client.attributes_outlive_data FILE "*late_attributes_test.
 lumeo_unit(handover handover MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(handover client.drain_keeps_pages client.drain_keeps_data client.handover_drops_locks
     client.take_back_reuses_numbers client.restart_ignores_writers client.ledger_forgets_locks
-    client.ledger_forgets_changes client.restart_trusts_ctime)
+    client.ledger_forgets_changes client.restart_trusts_ctime client.ledger_admits_old_release)
 lumeo_planted(handover client.loss_fences_nobody client.fence_binds_all_users client.full_volume_fenced
     client.marked_file_renamed client.ledger_forgets_fences client.synced_removal_logged
     client.marked_file_copied FILE "*losses_test.cc")
@@ -201,6 +201,10 @@ lumeo_planted(snapshots ns.job_leaves_tree metad.job_forgets_links FILE "*tree_j
 lumeo_unit(access access MESSAGES LINKS lumeo_client_fixture LONG_CASE "a key is revoked under writes*")
 target_sources(unit_access PRIVATE access/fixture.cc)
 lumeo_unit(fuse fuse MESSAGES LINKS lumeo_fuse)
+lumeo_planted(fuse fuse.replay_identity_ignored fuse.replay_thread_forgotten fuse.barrier_refuses_pages
+    fuse.replay_trusts_cached_name fuse.replay_displaces_directory fuse.replay_invents_size
+    fuse.exec_overtakes_replay fuse.program_waits_for_replay fuse.replay_waits_under_lock
+    FILE "*replay_test.cc")
 lumeo_unit(mirror mirror MESSAGES LINKS lumeo_mirror lumeo_client_fixture)
 lumeo_unit(restore restore MESSAGES LINKS lumeo_mirror lumeo_client_fixture)
 lumeo_unit(cli cli LINKS lumeo_cli)

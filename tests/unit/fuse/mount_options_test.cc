@@ -90,6 +90,15 @@ TEST_CASE("a loss fences its author unless on_loss says otherwise") {
     CHECK(says(refusal("h1", "on_loss"), "author, mount or continue"));
 }
 
+TEST_CASE("inotify is off by default, and refused where replays cannot work") {
+    CHECK_FALSE(parse("h1")->inotify);
+    CHECK(parse("h1", "inotify")->inotify);
+    CHECK_FALSE(parse("h1", "inotify,ro,noinotify")->inotify);
+    CHECK(says(refusal("h1", "ro,inotify"), "read-only bind mount"));
+    CHECK(says(refusal("h1", "inotify,idmap"), "does not work with idmap"));
+    CHECK(check_live_options("inotify").is_ok());
+}
+
 TEST_CASE("everything is quick unless an option says what is to wait") {
     CHECK(parse("h1")->kernel_cache);
     CHECK(parse("h1", "kernel_cache_ms=50")->kernel_cache);

@@ -318,6 +318,22 @@ TEST_CASE("the ledger grows, and one that could not is refused") {
     CHECK(CrashLedger::read(t.records).code() == Errc::corrupt);
 }
 
+TEST_CASE("an older release refuses the ledger exactly while it names a replay's thread") {
+    Succession t;
+    t.start_ledger();
+    for (const int32_t thread : {77, 0}) {
+        t.ledger->note_replays({{}, true, 2, 900, 5, 70, thread});
+        CHECK((t.records[0].values[6] != 0) == (thread != 0));  // the test of release 0.3.0
+        CHECK(CrashLedger::read(t.records).is_ok());
+        wire::SavedMountT state;
+        CrashLedger::read_generations(t.records, &state);
+        REQUIRE(state.replays);
+        CHECK(state.replays->thread == thread);
+        CHECK(state.replays->process == 70);
+        CHECK(state.replays->after == 900);
+    }
+}
+
 TEST_CASE("an unidentified caller gets no EINTR for a change that was sent") {
     Succession t;
     t.cluster.traffic.meta.lose_reply_percent = 100;

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+// Replayer: runs calls on the replay thread, each behind the barrier and with its script, and
+// brings the thread to the directories that they need. One operation runs at a time.
+//
+// The *hidden directory* is a phantom that no program can reach. It stands for a directory that the
+// kernel lacks, or in which no event may be raised.
+// single-thread: the loop, but for the destructor.
+#pragma once
+
+#include <memory>
+#include <set>
+#include <string>
+
+#include "fuse/inotify/replay_thread.h"
+#include "fuse/inotify/script.h"
+
+namespace lumeofs::fusefs {
+
+class Session;
+
+class Replayer {
+public:
+    using Finished = std::function<void(const Script&)>;
+    using Call = std::function<ReplayThread::Job(const Script&)>;
+
+    Replayer(RealLoop& loop, Session& session);
+    void end();
+
+    // Nothing is replayed before this has proved that the calls come to our script (V1).
+    void enter_mount(const client::StatusDone& done);
+    void leave_mount(const Task& done);
+    bool is_in_mount() const { return !held_.empty(); }
+    size_t directories_held() const { return held_.size(); }
+    Place hidden_place() { return {hidden_, std::to_string(++hidden_names_)}; }  // a new one
+
+    void hold(InodeId directory, const std::function<void(bool is_held)>& done);
+    // The kernel reports the end of a directory only when nobody holds it.
+    void drop(InodeId directory, const Task& done);
+
+    // It repeats the call if the kernel has used a cached name instead of asking.
+    void replay(uint32_t change,
+                const std::vector<ScriptedName>& names,
+                const Call& call,
+                const Finished& finished,
+                int tries = 1);
+    void touch_directory(InodeId directory, const Finished& finished);  // a held one
+    ReplayCalls::Entry entry_of(const ScriptedName& name) const;
+
+    Script* script() const { return script_.get(); }  // of the running replay
+    bool replays_at(const Place& place) const;
+    void attributes_sent(const client::Attr& attr);
+    bool delays_attributes(InodeId file, const Task& then);
+
+private:
+    void run(std::unique_ptr<Script> script,
+             ReplayThread::Job job,
+             const std::function<void(const Script&, int error)>& done);
+    void send_delayed();
+    void hold_by_path(InodeId directory, const std::function<void(int error)>& done, int tries = 1);
+    void hold_by_name(const ScriptedName& name, const std::function<void(int error)>& done);
+
+    Session& session_;
+    ScriptHost host_;
+    InodeId hidden_;
+    uint64_t hidden_names_ = 0;
+    std::set<InodeId> held_;
+    std::vector<Place> places_;  // of the replay, also between its tries
+    std::unique_ptr<Script> script_;
+    std::vector<Task> delayed_;  // until its call has returned
+    Lifetime lifetime_;
+    ReplayThread thread_;
+};
+
+}  // namespace lumeofs::fusefs

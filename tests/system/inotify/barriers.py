@@ -1,0 +1,183 @@
+# SPDX-License-Identifier: Apache-2.0
+"""V1: no replay reaches the cluster, whatever becomes of the client."""
+import errno
+import os
+import random
+import signal
+import subprocess
+import sys
+import threading
+import time
+from pathlib import Path
+
+from events import late, preloaded
+from hosts import KEY, catch_up, changes_by_watcher, new_directory, watching
+from lab import TOP, Lab, sh, until
+from mounts import FUSE, children_of, fails_with, is_mounted
+from watcher import Watcher
+
+REPLAY_GROUP = 4294921286
+RELEASE_0_3_0 = "fcdcd136"
+
+
+def hold_removal(there: str) -> None:
+    """Leaves the replay thread before its unlink of a name that has a newer file."""
+    sh(f"mkdir marks/hold; cd {there}; echo old >file; rm file; echo new >file; sync file")
+    until(lambda: os.path.exists("marks/held"))
+
+
+def release_removal() -> int:
+    os.rmdir("marks/held")
+    mark = until(lambda: next(Path("marks").glob("errno-*"), None))
+    sh("rmdir marks/*")
+    return int(mark.name.split("-")[1])
+
+
+def check_unharmed(there: str) -> None:
+    assert changes_by_watcher(there) == []
+    assert Path(f"{there}/file").read_text() == "new\n"
+
+
+def identity(_: Lab) -> None:
+    """The second barrier alone, on a mount that has never heard of a replay."""
+    with watching("noinotify") as (mount, there):
+        sh(f"echo new >{there}/file")
+        unlink = (f"import ctypes, os; ctypes.CDLL(None).setfsgid({REPLAY_GROUP}); "
+                  f"os.unlink('{mount.path}/file')")
+        done = subprocess.run([sys.executable, "-c", unlink], capture_output=True, check=False)
+        check_unharmed(there)
+        assert b"Errno" in done.stderr
+
+
+def stray_thread(_: Lab) -> None:
+    """The first barrier alone: the thread calls after the restart, without the identity."""
+    with watching(before=preloaded()) as (mount, there):
+        hold_removal(there)
+        os.mkdir("marks/anonymous")
+        crashed = mount.client()
+        os.kill(crashed, signal.SIGSEGV)
+        successor = until(lambda: set(mount.clients()) - {crashed}).pop()
+        os.statvfs(mount.path)
+        # The mark passes from ledger to ledger.
+        time.sleep(0.6)  # the guard gives up on clients that die at once
+        os.kill(successor, signal.SIGKILL)
+        until(lambda: set(mount.clients()) - {crashed, successor})
+        os.statvfs(mount.path)
+        error = release_removal()
+        check_unharmed(there)
+        assert error in (errno.EPERM, errno.ENOMEM)
+        catch_up(mount.path, there)
+        check_unharmed(there)
+
+
+def handover(_: Lab) -> None:
+    """It waits for the replay, and loses no event."""
+    with watching(before=preloaded()) as (mount, there), Watcher(mount.path, ["."]) as watcher:
+        with late(mount, there):
+            sh(f"lumeofs upgrade mount {mount.path}", "waiting for an inotify event", status=1)
+        watcher.through(there)
+        maker = subprocess.Popen(["bash", "-ec", f"for n in {{0..299}}; do mkdir {there}/$n; done"])
+        while maker.poll() is None:
+            mount.upgrade()
+        assert [event.name for event in watcher.through(there)] == [str(n) for n in range(300)]
+
+
+def start_shared(program: str, role: str, name: str) -> subprocess.Popen[bytes]:
+    os.makedirs(f"{name}.guards", 0o700, exist_ok=True)
+    os.makedirs(name, exist_ok=True)
+    return subprocess.Popen(
+        [*preloaded(), program, "--shared", role, os.path.abspath(f"{name}.guards"),
+         f"{os.environ['LUMEOFS_METADS']}:/{name}", os.path.abspath(name), "-f", "-o",
+         f"{KEY},log_file=/var/log/lumeofs/{name}.log,sloppy,inotify"])
+
+
+def take_over_during_replay(standby_program: str) -> tuple[str, subprocess.Popen[bytes]]:
+    name = new_directory()
+    active = start_shared(FUSE, "first", name)
+    until(lambda: is_mounted(name))
+    standby = start_shared(standby_program, "standby", name)
+    until(lambda: "/dev/fuse" in sh(f"ls -l /proc/{standby.pid}/fd", status=None))
+    hold_removal(f"mnt/{name}")
+    active.kill()
+    active.wait()
+    until(lambda: standby.poll() is not None or children_of(standby.pid))
+    os.rmdir("marks/held")
+    return name, standby
+
+
+def standby(_: Lab) -> None:
+    name, guard = take_over_during_replay(FUSE)
+    catch_up(name, f"mnt/{name}")
+    check_unharmed(f"mnt/{name}")
+    sh(f"umount --internal-only {name}")
+    assert guard.wait(60) == 0
+
+
+def old_release(_: Lab) -> None:
+    """Release 0.3.0 knows no barrier."""
+    old = sh(f"{TOP}/tests/system/compat/build-release {RELEASE_0_3_0}").split()[-1]
+    name, guard = take_over_during_replay(f"{old}/bin/lumeofs-fuse")
+    assert guard.wait(60) != 0
+    with fails_with(errno.ENOTCONN):
+        os.listdir(name)
+    check_unharmed(f"mnt/{name}")
+    sh(f"umount --internal-only {name}")
+
+    # Its guard runs this release's clients, and they hand over to its client and back.
+    name = new_directory()
+    sh(f"mkdir {name} old; ln -s {old}/bin/lumeofs-fuse old/")
+    guard = subprocess.Popen(["old/lumeofs-fuse", f"{os.environ['LUMEOFS_METADS']}:/{name}", name,
+                              "-f", "-o", f"{KEY},log_file=/var/log/lumeofs/old.log",
+                              "-o", "sloppy,inotify"])
+    until(lambda: is_mounted(name))
+    with Unpacker(f"mnt/{name}", name):
+        for program in [FUSE, f"{old}/bin/lumeofs-fuse"] * 3 + [FUSE]:
+            sh(f"ln -sf {program} old/lumeofs-fuse; lumeofs upgrade mount {name}")
+            time.sleep(0.6)
+            os.kill(victim := until(lambda: children_of(guard.pid))[0], signal.SIGKILL)
+            until(lambda: victim not in children_of(guard.pid))
+            os.statvfs(name)
+    catch_up(name, f"mnt/{name}")
+    assert changes_by_watcher(f"mnt/{name}") == []
+    sh(f"umount --internal-only {name}")
+    assert guard.wait(60) == 0
+
+
+class Unpacker(threading.Thread):
+    """Unpacks a source tree, compares it and removes it, under a recursive watch."""
+
+    def __init__(self, there: str, here: str) -> None:
+        super().__init__(daemon=True)
+        self.there, self.here, self.ending, self.ended_well = there, here, False, False
+
+    def __enter__(self) -> None:
+        sh(f"tar cf tree.tar -C {TOP} client fuse")
+        self.watch = subprocess.Popen(["inotifywait", "-qmr", "-o", f"{self.here}.events",
+                                       self.here])
+        self.start()
+
+    def run(self) -> None:
+        while not self.ending:
+            sh(f"""tar xf tree.tar -C {self.there}; tar df tree.tar -C {self.there}
+                   rm -r {self.there}/{{client,fuse}}""")
+        self.ended_well = True
+
+    def __exit__(self, *_: object) -> None:
+        self.ending = True
+        self.join()
+        self.watch.terminate()
+        self.watch.wait()
+        assert self.ended_well and "DELETE" in Path(f"{self.here}.events").read_text()
+
+
+def campaign(_: Lab) -> None:
+    with watching() as (mount, there):
+        with Unpacker(there, mount.path):
+            for _round in range(20):
+                mount.upgrade()
+                time.sleep(random.uniform(0.6, 0.9))
+                mount.kill_client()
+                os.statvfs(mount.path)
+                time.sleep(random.uniform(0, 0.3))
+        catch_up(mount.path, there)
+        assert changes_by_watcher(there) == []

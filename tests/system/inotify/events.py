@@ -1,0 +1,140 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The events that watchers get, and what replays must leave alone."""
+import ctypes
+import errno
+import mmap
+import os
+import shutil
+import signal
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from hosts import KEY, catch_up, changes_by_watcher, new_directory, watching
+from lab import Lab, sh, until
+from mounts import Mount, fails_with, is_mounted
+from watcher import Event, Watcher, compare_with_local
+
+
+@contextmanager
+def late(mount: Mount, there: str) -> Iterator[None]:
+    """The records of this block are replayed after it. Needs stray_replay.c."""
+    sh(f"mkdir marks/hold; touch {there}/late; rm {there}/late")
+    until(lambda: os.path.exists("marks/held"))
+    yield
+    os.rmdir("marks/held")
+    catch_up(mount.path, there)
+    sh("rmdir marks/errno-*")
+
+
+def preloaded() -> tuple[str, ...]:
+    if not os.path.exists("stray.so"):
+        sh(f"""mkdir marks; cc -shared -fPIC -DMARKS='"{os.getcwd()}/marks"' -o stray.so \
+               {os.path.dirname(__file__)}/stray_replay.c""")
+    return "env", f"LD_PRELOAD={os.getcwd()}/stray.so"
+
+
+def as_local(_: Lab) -> None:
+    with watching() as (mount, there):
+        compare_with_local(mount.path, there)
+        assert changes_by_watcher(there) == []
+        with Watcher(mount.path, ["."]) as watcher:
+            os.mkdir(f"{mount.path}/own")
+            sh(f"sync {mount.path}")
+            assert watcher.through(there) == [Event("CREATE", ".", "own", True)]
+        assert len(changes_by_watcher(there)) == 1
+
+
+def late_events(_: Lab) -> None:
+    """Programs here have used the names before their events are raised (V2 to V6)."""
+    with watching(before=preloaded()) as (mount, there), Watcher(mount.path, ["."]) as watcher:
+        here = mount.path
+        sh(f"cd {there}; mkdir again; echo >gone; echo >one; ln one two; echo >mapped")
+        catch_up(here, there)
+        linked = Watcher(here, ["two"])
+        with late(mount, there):
+            sh(f"""cd {there}; rm gone one; rmdir again; mkdir again new; echo inside >again/file
+                   cp /bin/sleep program; truncate -s 1 mapped; truncate -s 1M mapped""")
+            sh(f"cd {here}; ! stat gone; cat again/file; mount -t tmpfs none new")
+            program = subprocess.Popen([f"{here}/program", "600"])
+            with open(f"{here}/mapped", "r+b") as file:
+                mapping = mmap.mmap(file.fileno(), 0)
+            mapping[-1] = 7
+        events = {(event.kind, event.name) for event in watcher.through(there)}
+        assert {("DELETE", "gone"), ("DELETE", "one"), ("CREATE", "program"), ("ATTRIB", "new"),
+                ("ATTRIB", "again")} <= events, events
+        assert is_mounted(f"{here}/new") and Path(f"{here}/again/file").read_text() == "inside\n"
+        mapping.flush()
+        assert mapping[-1] == Path(f"{there}/mapped").read_bytes()[-1] == 7
+        with linked:
+            sh(f"echo more >>{there}/two")
+            assert "DELETE_SELF" not in {event.kind for event in linked.until("MODIFY", "")}
+        mapping.close()
+        program.kill()
+        program.wait()
+        sh(f"umount {here}/new")
+
+
+def programs_run(_: Lab) -> None:
+    """V5: a program is started while its close is replayed."""
+    with watching() as (mount, there):
+        for number in range(100):
+            shutil.copy("/bin/true", f"{there}/{number}")
+            for _run in range(8):
+                subprocess.run([f"{mount.path}/{number}"], check=True)
+
+
+def other_changes(lab: Lab) -> None:
+    """An exchange, the trash, a gap, and a change of leader."""
+    with watching() as (mount, there), Watcher(mount.path, ["."]) as watcher:
+        sh(f"lumeofs trash keep 1d; cd {there}; echo >a; echo >b; mkdir d; echo >d/f")
+        watcher.through(there)
+        rename = ctypes.CDLL(None).renameat2
+        assert rename(-100, f"{there}/a".encode(), -100, f"{there}/b".encode(), 2) == 0
+        moves = [(event.kind[6:], event.name) for event in watcher.through(there)]
+        assert moves == [("FROM", "a"), ("TO", "b"), ("FROM", "b"), ("TO", "a")], moves
+
+        with Watcher(mount.path, ["d"]) as inner:
+            shutil.rmtree(f"{there}/d")
+            assert inner.until("DELETE_SELF", "") == [Event("DELETE", "d", "f")]
+        sh(f"lumeofs trash restore /{mount.path}/d")
+        watcher.until("CREATE", "d")
+        sh(f"echo again >{mount.path}/d/g")
+
+        for number in range(100):
+            if number == 50:
+                lab.stop(leader := lab.leader(), signal.SIGKILL)
+            os.mkdir(f"{there}/{number}")
+        created = [event.name for event in watcher.through(there) if event.kind == "CREATE"]
+        assert created == [str(number) for number in range(100)], created
+        lab.start(leader)
+        lab.wait_until_stable(3)
+
+        sh(f"lumeofs changes keep 0; mkdir {there}/unrecorded")
+        until(lambda: "INOTIFY_BEHIND" in lab.problems())
+        sh("lumeofs changes keep 1h")
+        watcher.until("ATTRIB", "")
+
+
+def options(_: Lab) -> None:
+    name = new_directory()
+    os.mkdir("refused")
+    for option in "ro", "idmap":
+        sh(f"lumeofs-fuse $LUMEOFS_METADS refused -o inotify,{option}",
+           f"inotify does not work with {option}", status=1)
+    sh("""lumeofs token create --name reader --root --read-only |
+          lumeofs join - --etc /etc/lumeofs/reader""")
+    reader = Mount("reader", "inotify,key_file=/etc/lumeofs/reader/client.key", source=f":/{name}")
+    catch_up("reader", f"mnt/{name}")
+    with fails_with(errno.EROFS):
+        os.mkdir("reader/refused")
+    reader.unmount()
+
+    plain = Mount("plain", KEY, source=f":/{name}")
+    with Watcher("plain", ["."]) as watcher:
+        os.mkdir(f"mnt/{name}/unheard")
+        assert "lumeofs-replay" not in sh(f"cat /proc/{plain.client()}/task/*/comm")
+        plain.upgrade("-o inotify")
+        assert watcher.through(f"mnt/{name}") == []
+    plain.unmount()
