@@ -5,11 +5,6 @@
 #include <utility>
 
 namespace lumeofs::fusefs {
-namespace {
-
-constexpr size_t kEarlyMovesMax = 16;
-
-}  // namespace
 
 void AwaitedMoves::await(client::DirectoryNews news) {
     const auto early = std::ranges::find_first_of(early_, news.directories);
@@ -17,18 +12,17 @@ void AwaitedMoves::await(client::DirectoryNews news) {
         early_.erase(early);
         return follow_(std::move(news));
     }
-    news.followed = client::once(std::move(news.followed));
-    loop_.after(kMoverWaits, news.followed);
     waiting_[++last_number_] = std::move(news);
     loop_.after(kPatience, [this, number = last_number_] { release(number); });
 }
 
-void AwaitedMoves::replayed(InodeId directory) {
+void AwaitedMoves::replayed(InodeId directory, bool has_moved) {
     for (const auto& [number, news] : waiting_) {
         if (std::ranges::count(news.directories, directory) > 0) return release(number);
     }
-    early_.push_back(directory);
-    if (early_.size() > kEarlyMovesMax) early_.pop_front();
+    if (!has_moved) return;
+    early_.insert(directory);
+    loop_.after(kPatience, [=, this] { early_.erase(directory); });
 }
 
 void AwaitedMoves::release(uint64_t number) {

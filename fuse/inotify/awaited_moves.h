@@ -4,9 +4,9 @@
 // single-thread: the loop.
 #pragma once
 
-#include <deque>
 #include <functional>
 #include <map>
+#include <set>
 
 #include "client/base/types.h"
 #include "common/env/own_loop.h"
@@ -15,14 +15,14 @@ namespace lumeofs::fusefs {
 
 class AwaitedMoves {
 public:
-    static constexpr Nanos kMoverWaits = 250 * kMillisecond;  // the leader allows twice that [64]
-    static constexpr Nanos kPatience = 2 * kSecond;
+    // The mover waits twice as long for the kernel to follow [64].
+    static constexpr Nanos kPatience = 250 * kMillisecond;
 
     AwaitedMoves(Loop& loop, std::function<void(client::DirectoryNews)> follow)
         : loop_(loop), follow_(std::move(follow)) {}
 
     void await(client::DirectoryNews news);
-    void replayed(InodeId directory);
+    void replayed(InodeId directory, bool has_moved);  // in the kernel
     void release_all();
     void end() { loop_.forget_tasks(); }
 
@@ -33,7 +33,7 @@ private:
     const std::function<void(client::DirectoryNews)> follow_;
     std::map<uint64_t, client::DirectoryNews> waiting_;
     uint64_t last_number_ = 0;
-    std::deque<InodeId> early_;  // replayed before their news
+    std::set<InodeId> early_;  // moved just now, before their news
 };
 
 }  // namespace lumeofs::fusefs

@@ -28,13 +28,14 @@ class InotifyEvents final : public ChangeEvents {
 public:
     InotifyEvents(RealLoop& loop, Session& session);
 
-    void start() override { resume(); }
+    void start() override;
     void end() override;
     bool pause() override;
     void resume() override;
     void answer(View request) override;
     bool replays_at(const Place& place) const override { return replayer_.replays_at(place); }
     void attributes_sent(const client::Attr& attr) override { replayer_.attributes_sent(attr); }
+    void before_naming(InodeId node) override { replayer_.before_naming(node); }
     bool delays_attributes(InodeId file, const Task& then) override {
         return replayer_.delays_attributes(file, then);
     }
@@ -47,7 +48,7 @@ private:
     void advance();
     bool find_step();
     void split(const wire::ChangeRecordT& record);
-    void finish_step();
+    void finish_step(bool has_moved_directory);
     void enter_mount();
     void leave_mount();
     Task then_advance();
@@ -60,7 +61,8 @@ private:
     RecordReplay replay_{session_, replayer_, programs_};
     AwaitedMoves moves_;
     std::deque<wire::ChangeRecordT> steps_;  // of the reader's next record
-    bool is_paused_ = true;
+    bool is_started_ = false;
+    bool is_paused_ = false;
     bool is_busy_ = false;
     bool has_complained_ = false;
     Nanos entered_at_ = 0;
@@ -86,6 +88,11 @@ InotifyEvents::InotifyEvents(RealLoop& loop, Session& session)
           advance();
       }) {
     session.vfs().parts().report_watch = [this] { return report(); };
+}
+
+void InotifyEvents::start() {
+    is_started_ = true;
+    advance();
 }
 
 void InotifyEvents::end() {
@@ -151,7 +158,7 @@ Task InotifyEvents::then_advance() {
 }
 
 void InotifyEvents::advance() {
-    if (is_busy_) return;
+    if (is_busy_ || !is_started_) return;
     const bool must_leave = is_paused_ || loop_.now() - entered_at_ > kStayInMount ||
                             replayer_.directories_held() > kDirectoriesHeldMax;
     if (replayer_.is_in_mount() && must_leave) return leave_mount();
@@ -163,9 +170,8 @@ void InotifyEvents::advance() {
     session_.barrier().tick();
     if (!session_.barrier().is_clear()) return timer_.start(kBlockedPause, [this] { advance(); });
     if (!replayer_.is_in_mount()) return enter_mount();
-    const bool precedes_crash = session_.follows_crash() && !reader_.has_reached_end();
-    replay_.raise(steps_.front(), precedes_crash, [this, then = then_advance()] {
-        finish_step();
+    replay_.raise(steps_.front(), !reader_.has_reached_end(), [this, then = then_advance()] {
+        finish_step(replay_.has_moved_directory());
         then();
     });
 }
@@ -176,7 +182,7 @@ bool InotifyEvents::find_step() {
         if (steps_.empty() && !reader_.next()) return false;
         if (steps_.empty()) split(*reader_.next());
         if (replay_.concerns_kernel(steps_.front())) return true;
-        finish_step();
+        finish_step(false);
     }
 }
 
@@ -205,11 +211,10 @@ void InotifyEvents::split(const wire::ChangeRecordT& record) {
     std::swap(back.name, back.old_name);
 }
 
-void InotifyEvents::finish_step() {
+void InotifyEvents::finish_step(bool has_moved_directory) {
     const wire::ChangeRecordT& step = steps_.front();
-    if (step.kind == wire::ChangeKind::renamed &&
-        session_.known_nodes().had_place(InodeId{step.ino}))
-        moves_.replayed(InodeId{step.ino});
+    if (step.kind == wire::ChangeKind::renamed && step.type == DT_DIR)
+        moves_.replayed(InodeId{step.ino}, has_moved_directory);
     steps_.pop_front();
     if (steps_.empty()) reader_.pass();
 }

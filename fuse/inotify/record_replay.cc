@@ -62,6 +62,11 @@ bool RecordReplay::has(uint64_t ino) const {
     return ino != 0 && (InodeId{ino} == session_.vfs().root() || session_.kernel_has(InodeId{ino}));
 }
 
+// The kernel has it from a client that has crashed.
+bool RecordReplay::is_unlisted_directory(uint64_t ino, uint8_t type) const {
+    return type == DT_DIR && !session_.known_nodes().last_seen(InodeId{ino}) && has(ino);
+}
+
 bool RecordReplay::concerns_kernel(const wire::ChangeRecordT& record) const {
     const bool has_data = record.kind == ChangeKind::written || record.kind == ChangeKind::closed;
     if (record.kind > ChangeKind::MAX || record.type == DT_UNKNOWN) return false;
@@ -70,10 +75,12 @@ bool RecordReplay::concerns_kernel(const wire::ChangeRecordT& record) const {
            (record.kind != ChangeKind::added && has(record.ino));
 }
 
-void RecordReplay::raise(const wire::ChangeRecordT& record, bool precedes_crash, Task done) {
+void RecordReplay::raise(const wire::ChangeRecordT& record, bool may_precede_crash, Task done) {
     kind_ = record.kind;
     is_directory_ = record.type == DT_DIR;
-    precedes_crash_ = precedes_crash;
+    checks_names_ = may_precede_crash || is_unlisted_directory(record.ino, record.type) ||
+                    is_unlisted_directory(record.replaced, record.replaced_type);
+    has_moved_directory_ = false;
     done_ = std::move(done);
     if (kind_ == ChangeKind::attributes && is_directory_ && has(record.ino)) {
         to_touch_ = {InodeId{record.ino}};
@@ -92,7 +99,9 @@ ScriptedName RecordReplay::name_with(uint64_t parent,
     ScriptedName scripted;
     if (parent != 0 && is_component(name)) scripted.place = {InodeId{parent}, name};
     if (ino != 0) scripted.type = static_cast<uint32_t>(DTTOIF(type));
-    if (scripted.type != 0 && has(ino) && InodeId{ino} != session_.vfs().root())
+    // The kernel would fail all calls on a removed directory that got its new generation.
+    const bool is_retired = session_.known_nodes().generations().is_retired(InodeId{ino});
+    if (scripted.type != 0 && has(ino) && !is_retired && InodeId{ino} != session_.vfs().root())
         scripted.node = InodeId{ino};
     return scripted;
 }
@@ -129,6 +138,7 @@ void RecordReplay::check_victim() {
         if (!name.is_gone) name.node = {};
         replayer_.drop(victim, [this] { check_name(0); });
     };
+    replayer_.watch_for_return(victim);
     session_.vfs().getattr({}, victim, 0, lifetime_.guard(checked));
 }
 
@@ -136,13 +146,14 @@ void RecordReplay::check_name(size_t index) {
     if (index == names_.size()) return hold_parent(0);
     const Place place = names_[index].place;
     const bool moves_node = kind_ == ChangeKind::renamed && index == 0 && names_[0].node;
-    if (!place.parent || !(moves_node || precedes_crash_)) return check_name(index + 1);
+    if (!place.parent || !(moves_node || checks_names_)) return check_name(index + 1);
     const auto checked = [=, this](const Result<client::Attr>& attr) {
         // It is back. The rename would take a program's cached name along to the wrong place.
         if (moves_node && attr && attr->ino == names_[0].node) names_[0].node = {};
-        if (precedes_crash_ && attr && S_ISDIR(attr->mode) && has(attr->ino.value) &&
-            !session_.known_nodes().last_seen(attr->ino))
-            hide(index, attr->ino);
+        // From now on V3 protects it. Its first lookup is still in the kernel's count.
+        if (attr && attr->ino != names_[0].node &&
+            is_unlisted_directory(attr->ino.value, IFTODT(attr->mode)))
+            session_.named(*attr, place);
         check_name(index + 1);
     };
     session_.vfs().lookup({}, place.parent, place.name, lifetime_.guard(checked));
@@ -187,12 +198,26 @@ void RecordReplay::call() {
 
 void RecordReplay::called(const Script& script) {
     programs_.end_close();
-    if (script.has_succeeded()) return touch_directories();
-    if (const auto& conflict = script.conflict(); conflict && names_[conflict->name].place.parent) {
-        hide(conflict->name, conflict->directory);
-        return call();
+    if (script.has_succeeded()) {
+        has_moved_directory_ = kind_ == ChangeKind::renamed && is_directory_ && names_[0].node;
+        return touch_directories();
+    }
+    if (const std::optional<Script::Conflict>& conflict = script.conflict()) {
+        ScriptedName& name = names_[conflict->name];
+        if (name.node == conflict->node) {
+            name.node = {};
+            return call();
+        }
+        if (name.place.parent) {
+            hide(conflict->name, conflict->node);
+            return call();
+        }
     }
     ++weakened_;
+    if (kind_ == ChangeKind::written || kind_ == ChangeKind::closed) {
+        kind_ = ChangeKind::attributes;
+        return call();
+    }
     for (const ScriptedName& name : names_) {
         if (name.place.parent) to_touch_.push_back(name.place.parent);
     }
@@ -200,7 +225,10 @@ void RecordReplay::called(const Script& script) {
 }
 
 void RecordReplay::touch_directories() {
-    if (to_touch_.empty()) return std::exchange(done_, nullptr)();
+    if (to_touch_.empty()) {
+        replayer_.end_record();
+        return std::exchange(done_, nullptr)();
+    }
     const InodeId directory = to_touch_.back();
     to_touch_.pop_back();
     replayer_.hold(directory, [=, this](bool is_held) {

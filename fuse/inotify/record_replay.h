@@ -22,13 +22,15 @@ public:
     // False: no watch can exist that would hear of it.
     bool concerns_kernel(const wire::ChangeRecordT& record) const;
     // Requires: the replayer is in the mount, and the record is no gap and no exchange.
-    // `precedes_crash`: the kernel may have directories at its names of which KnownNodes lacks all.
-    void raise(const wire::ChangeRecordT& record, bool precedes_crash, Task done);
+    // `may_precede_crash`: KnownNodes may lack any directory that the kernel has at its names.
+    void raise(const wire::ChangeRecordT& record, bool may_precede_crash, Task done);
+    bool has_moved_directory() const { return has_moved_directory_; }  // the last record
     uint64_t weakened() const { return weakened_; }
     void end() { lifetime_.end(); }
 
 private:
     bool has(uint64_t ino) const;
+    bool is_unlisted_directory(uint64_t ino, uint8_t type) const;
     ScriptedName name_with(uint64_t parent, const std::string& name, uint64_t ino, uint8_t type);
     void choose_names(const wire::ChangeRecordT& record);
     void check_victim();
@@ -46,7 +48,8 @@ private:
     // Of the present record.
     wire::ChangeKind kind_ = wire::ChangeKind::gap;
     bool is_directory_ = false;
-    bool precedes_crash_ = false;
+    bool checks_names_ = false;
+    bool has_moved_directory_ = false;
     std::vector<ScriptedName> names_;  // a parent of 0 is to be the hidden directory
     std::vector<InodeId> to_touch_;
     Task done_;

@@ -36,7 +36,7 @@ int ReplayCalls::enter_mount(const std::string& mount_point, dev_t device) {
     if (!root || !is_on(root.get(), device)) return ENODEV;
     if (fchdir(root.get()) != 0) return errno;
     held_[FUSE_ROOT_ID] = std::move(root);
-    return 0;
+    return faccessat(AT_FDCWD, ".", W_OK, AT_EACCESS) != 0 && errno == EROFS ? EROFS : 0;
 }
 
 void ReplayCalls::leave_mount() {

@@ -17,27 +17,49 @@ constexpr auto kOrdinaryIdentity = ReplayThread::Identity::ordinary;
 }  // namespace
 
 Replayer::Replayer(RealLoop& loop, Session& session)
-    : session_(session), host_{session.known_nodes(), session.vfs().root()}, thread_(loop) {
+    : loop_(loop),
+      session_(session),
+      host_{session.known_nodes(), session.vfs().root()},
+      thread_(loop) {
     host_.reply = [&session](uint64_t unique, int error, View body) {
         return session.reply(unique, error, body);
     };
-    // As for a change of attributes: no earlier raise of the size may come after the reply.
-    host_.getattr = [&session](InodeId file, const client::Done<client::Attr>& done) {
-        session.vfs().getattr({}, file, 0, [=, &session](const Result<client::Attr>& attr) {
-            if (!attr || !session.notifier() || session.stopping()) return done(attr);
-            session.notifier()->raise_size(session.number(file), 0, [=] { done(attr); });
-        });
-    };
+    host_.getattr = std::bind_front(&Replayer::get_attributes, this);
     host_.void_attributes = [&session](InodeId node) { session.forget_attributes(node); };
     host_.count_lookup = [&session](const client::Attr& attr) { session.named(attr, Place()); };
+}
+
+// As for a change of attributes: no earlier raise of the size may come after the reply.
+void Replayer::get_attributes(InodeId file,
+                              Nanos patience,
+                              const client::Done<client::Attr>& done) {
+    const client::Done<client::Attr> first = client::once(done);
+    const TimerId timer = loop_.after(patience, [first] { first(Status(Errc::timedout)); });
+    const auto answered = [=, this](const Result<client::Attr>& attr) {
+        const Task pass_on = lifetime_.guard([=, this] {
+            loop_.cancel(timer);
+            first(attr);
+        });
+        Notifier* notifier = session_.notifier();
+        attr&& notifier ? notifier->raise_size(session_.number(file), 0, pass_on) : pass_on();
+    };
+    session_.vfs().getattr({}, file, 0, lifetime_.guard(answered));
 }
 
 // A running replay keeps its mark at the barrier, and gets no further answer.
 void Replayer::end() {
     lifetime_.end();
+    loop_.forget_tasks();
     thread_.end();
     script_.reset();
     send_delayed();
+}
+
+// A lookup must not wait (V6), so the kernel is made to ignore a size that the replay could undo.
+void Replayer::before_naming(InodeId node) {
+    if (const auto watched = host_.has_returned.find(node); watched != host_.has_returned.end())
+        watched->second = true;
+    if (node && script_ && script_->resized() == node) session_.forget_attributes(node);
 }
 
 bool Replayer::delays_attributes(InodeId file, const Task& then) {
@@ -84,6 +106,7 @@ void Replayer::enter_mount(const client::StatusDone& done) {
         leave_mount([=] { done(Status(Errc::io, why)); });
     };
     const auto entered = [=, this](int error) {
+        if (error == EROFS) return failed("the mount is read-only");
         if (error != 0) return failed("the mount is not at its mount point");
         hidden_ = host_.known.unused_number();
         const Place place{host_.root, ".lumeofs-" + std::to_string(system_random())};
@@ -133,7 +156,8 @@ void Replayer::hold_by_path(InodeId directory,
                             const std::function<void(int error)>& done,
                             int tries) {
     const auto found = [=, this](const Result<std::string>& path) {
-        if (path.code() == Errc::noent || path.code() == Errc::stale)
+        const bool is_retired = host_.known.generations().is_retired(directory);
+        if ((path.code() == Errc::noent || path.code() == Errc::stale) && !is_retired)
             return hold_by_name({hidden_place(), S_IFDIR, directory, true}, done);
         if (!path) return done(EIO);
         const auto walk = [directory, path = *path](ReplayCalls& calls) {
@@ -144,6 +168,7 @@ void Replayer::hold_by_path(InodeId directory,
                                                 : hold_by_path(directory, done, tries + 1);
         });
     };
+    watch_for_return(directory);
     session_.vfs().path_of(directory, lifetime_.guard(found));
 }
 
@@ -186,7 +211,8 @@ void Replayer::replay(uint32_t change,
     auto script = std::make_unique<Script>(host_, change, names);
     ReplayThread::Job job = call(*script);
     run(std::move(script), std::move(job), [=, this](const Script& tried, int) {
-        if (tried.has_succeeded() || tried.conflict() || tries == kReplayTries)
+        if (tried.has_succeeded() || tried.conflict() || tried.has_timed_out() ||
+            tries == kReplayTries)
             return finish(tried);
         run(std::make_unique<Script>(host_, Script::kOnlyLookups, names), expire_names, expired);
     });

@@ -11,6 +11,7 @@
 #include <set>
 #include <string>
 
+#include "common/env/own_loop.h"
 #include "fuse/inotify/replay_thread.h"
 #include "fuse/inotify/script.h"
 
@@ -37,6 +38,10 @@ public:
     // The kernel reports the end of a directory only when nobody holds it.
     void drop(InodeId directory, const Task& done);
 
+    // Before the cluster is asked whether the node is gone: it may return from the trash later.
+    void watch_for_return(InodeId node) { host_.has_returned.emplace(node, false); }
+    void end_record() { host_.has_returned.clear(); }
+
     // It repeats the call if the kernel has used a cached name instead of asking.
     void replay(uint32_t change,
                 const std::vector<ScriptedName>& names,
@@ -49,16 +54,19 @@ public:
     Script* script() const { return script_.get(); }  // of the running replay
     bool replays_at(const Place& place) const;
     void attributes_sent(const client::Attr& attr);
+    void before_naming(InodeId node);
     bool delays_attributes(InodeId file, const Task& then);
 
 private:
     void run(std::unique_ptr<Script> script,
              ReplayThread::Job job,
              const std::function<void(const Script&, int error)>& done);
+    void get_attributes(InodeId file, Nanos patience, const client::Done<client::Attr>& done);
     void send_delayed();
     void hold_by_path(InodeId directory, const std::function<void(int error)>& done, int tries = 1);
     void hold_by_name(const ScriptedName& name, const std::function<void(int error)>& done);
 
+    OwnLoop loop_;
     Session& session_;
     ScriptHost host_;
     InodeId hidden_;

@@ -15,6 +15,9 @@
 namespace lumeofs::fusefs {
 namespace {
 
+constexpr Nanos kPatienceUnderLock = 50 * kMillisecond;
+constexpr Nanos kPatienceForSize = kSecond;
+
 template <typename T>
 View as_reply(const T& body) {
     return {reinterpret_cast<const uint8_t*>(&body), sizeof body};
@@ -76,7 +79,7 @@ void Script::answer(View request) {
     const InodeId node = node_of(header.nodeid);
     const auto place_after = [&](size_t offset) { return Place{node, name_in(arguments, offset)}; };
     if (header.opcode == FUSE_LOOKUP) return look_up(unique, place_after(0));
-    if (header.opcode == FUSE_GETATTR) return send_attributes(unique, node, false);
+    if (header.opcode == FUSE_GETATTR) return get_attributes(unique, node);
     // Root passes without an ACL, and the kernel does not remember this error.
     if (header.opcode == FUSE_GETXATTR) return void(host_.reply(unique, EACCES, {}));
     if (header.opcode != change_) return void(host_.reply(unique, EPERM, {}));
@@ -91,16 +94,22 @@ void Script::answer(View request) {
                            name_in(arguments, sizeof(fuse_rename_in) + from.name.size() + 1)};
             return change_names(unique, {from, to});
         }
-        case FUSE_SETATTR: return send_attributes(unique, node, true);
+        case FUSE_SETATTR: return set_attributes(unique, node);
         default: return touch(unique, node);
     }
 }
 
 // --- lookups and attributes
 
+bool Script::has_returned(const ScriptedName& name) const {
+    const auto watched = host_.has_returned.find(name.node);
+    return name.is_gone && watched != host_.has_returned.end() && watched->second;
+}
+
 // The kernel would drop that directory's name, and detach the mounts below it (V3).
 InodeId Script::displaced_by(const ScriptedName& name) const {
     if (planted_bug("fuse.replay_displaces_directory")) return {};
+    if (has_returned(name) || host_.known.generations().is_retired(name.node)) return name.node;
     const KnownNodes& known = host_.known;
     const InodeId there = known.at(name.place);
     if (there && there != name.node) return there;
@@ -118,6 +127,16 @@ client::Attr Script::attr_from_memory(InodeId node, uint32_t type) {
     return blank_attr(node, type);
 }
 
+// If the cluster is slow, the kernel keeps the attributes that it has (V4, V7).
+void Script::with_attr_of_file(const ScriptedName& name, const client::Done<client::Attr>& done) {
+    if (planted_bug("fuse.replay_invents_size")) return done(blank_attr(name.node, name.type));
+    const auto answered = [=, this](const Result<client::Attr>& attr) {
+        if (attr || attr.code() == Errc::noent || attr.code() == Errc::stale) return done(attr);
+        done(attr_from_memory(name.node, name.type));
+    };
+    host_.getattr(name.node, kPatienceUnderLock, lifetime_.guard(answered));
+}
+
 void Script::look_up(uint64_t unique, const Place& place) {
     ScriptedName* name = name_at(place);
     const InodeId displaced = name ? displaced_by(*name) : InodeId{};
@@ -130,12 +149,10 @@ void Script::look_up(uint64_t unique, const Place& place) {
     if (!name->node) return send_entry(unique, phantom_attr(*name));
     if (S_ISDIR(name->type) || name->is_gone)
         return send_entry(unique, attr_from_memory(name->node, name->type));
-    if (planted_bug("fuse.replay_invents_size"))
-        return send_entry(unique, blank_attr(name->node, name->type));
-    host_.getattr(name->node, lifetime_.guard([=, this](const Result<client::Attr>& attr) {
+    with_attr_of_file(*name, [=, this](const Result<client::Attr>& attr) {
         if (!attr) name->node = {};
         send_entry(unique, attr ? *attr : phantom_attr(*name));
-    }));
+    });
 }
 
 void Script::send_entry(uint64_t unique, const client::Attr& attr) {
@@ -145,27 +162,39 @@ void Script::send_entry(uint64_t unique, const client::Attr& attr) {
     if (host_.reply(unique, 0, as_reply(entry)) && is_counted) host_.count_lookup(attr);
 }
 
+void Script::send_attr(uint64_t unique, const Result<client::Attr>& attr) {
+    if (!attr) return void(host_.reply(unique, EPERM, {}));
+    fuse_attr_out out = {};
+    out.attr = untimed_entry(*attr).attr;
+    host_.reply(unique, 0, as_reply(out));
+}
+
 // The kernel gives up a node whose type changes, so an unknown one gets no answer.
-void Script::send_attributes(uint64_t unique, InodeId node, bool completes) {
-    const auto send = [=, this](const Result<client::Attr>& attr) {
-        if (!attr) return void(host_.reply(unique, EPERM, {}));
-        fuse_attr_out out = {};
-        out.attr = untimed_entry(*attr).attr;
-        has_succeeded_ |= completes;
-        if (completes) resized_ = node;
-        host_.reply(unique, 0, as_reply(out));
-    };
+void Script::get_attributes(uint64_t unique, InodeId node) {
+    const auto send = std::bind_front(&Script::send_attr, this, unique);
     const ScriptedName* name = name_of(node);
     if (name && node == name->phantom) return send(phantom_attr(*name));
-    if (name && !S_ISDIR(name->type) && planted_bug("fuse.replay_invents_size"))
-        return send(blank_attr(node, name->type));
-    if (name && !S_ISDIR(name->type)) return host_.getattr(node, lifetime_.guard(send));
+    if (name && !S_ISDIR(name->type)) return with_attr_of_file(*name, send);
     const auto is_parent = [node](const ScriptedName& one) { return one.place.parent == node; };
-    if (completes || !(name || node == directory_ || std::ranges::any_of(names_, is_parent)))
+    if (!name && node != directory_ && std::ranges::none_of(names_, is_parent))
         return send(Status(Errc::perm));
     if (planted_bug("fuse.replay_waits_under_lock"))
-        return host_.getattr(node, lifetime_.guard(send));
+        return host_.getattr(node, kPatienceForSize, lifetime_.guard(send));
     send(attr_from_memory(node, S_IFDIR));
+}
+
+// The kernel takes this size whatever it has heard since, and drops the pages beyond it (V4).
+void Script::set_attributes(uint64_t unique, InodeId node) {
+    const auto send = [=, this](const Result<client::Attr>& attr) {
+        has_succeeded_ = attr.is_ok();
+        has_timed_out_ = attr.code() == Errc::timedout;
+        send_attr(unique, attr);
+    };
+    const ScriptedName* name = name_of(node);
+    if (!name) return send(Status(Errc::perm));
+    if (node == name->phantom) return send(phantom_attr(*name));
+    resized_ = node;
+    host_.getattr(node, kPatienceForSize, lifetime_.guard(send));
 }
 
 // --- the change
@@ -175,6 +204,9 @@ void Script::change_names(uint64_t unique, const std::vector<Place>& places) {
     const bool is_ours = std::ranges::equal(places, names_, {}, {}, &ScriptedName::place) &&
                          (std::ranges::all_of(names_, &ScriptedName::was_looked_up) ||
                           planted_bug("fuse.replay_trusts_cached_name"));
+    for (size_t index = 0; index < names_.size(); ++index) {
+        if (has_returned(names_[index])) conflict_ = {index, names_[index].node};
+    }
     if (!is_ours || conflict_) return void(host_.reply(unique, EPERM, {}));
     has_succeeded_ = true;
     if (change_ == FUSE_MKNOD || change_ == FUSE_MKDIR) {

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <vector>
 
@@ -19,8 +20,10 @@ struct ScriptHost {
     KnownNodes& known;
     InodeId root;
     std::optional<client::Attr> root_attr = {};  // as the kernel was told last
+    std::map<InodeId, bool> has_returned = {};   // a program has found a node that was gone
     std::function<bool(uint64_t unique, int error, View body)> reply = {};
-    std::function<void(InodeId, client::Done<client::Attr>)> getattr = {};
+    // Errc::timedout after so long.
+    std::function<void(InodeId, Nanos, client::Done<client::Attr>)> getattr = {};
     // The kernel is to ignore the attributes in the replies that it is waiting for.
     std::function<void(InodeId)> void_attributes = {};
     std::function<void(const client::Attr&)> count_lookup = {};
@@ -40,7 +43,7 @@ public:
     static constexpr uint32_t kOnlyLookups = 0;
     struct Conflict {
         size_t name = 0;
-        InodeId directory;  // that the kernel has there
+        InodeId node;  // that is in the way
     };
 
     // `change` is the opcode that is to succeed. A rename has two names, the old one first.
@@ -54,7 +57,8 @@ public:
 
     const std::vector<ScriptedName>& names() const { return names_; }
     bool has_succeeded() const { return has_succeeded_; }
-    // The file whose size the kernel has been told to set. The call needs no further lock (V6).
+    bool has_timed_out() const { return has_timed_out_; }
+    // The file whose size the kernel is about to set. The call needs no further lock (V6).
     InodeId resized() const { return resized_; }
     const std::optional<Conflict>& conflict() const { return conflict_; }
 
@@ -63,10 +67,14 @@ private:
     ScriptedName* name_at(const Place& place);
     const ScriptedName* name_of(InodeId node) const;
     InodeId displaced_by(const ScriptedName& name) const;
+    bool has_returned(const ScriptedName& name) const;
     client::Attr attr_from_memory(InodeId node, uint32_t type);
+    void with_attr_of_file(const ScriptedName& name, const client::Done<client::Attr>& done);
     void look_up(uint64_t unique, const Place& place);
     void send_entry(uint64_t unique, const client::Attr& attr);
-    void send_attributes(uint64_t unique, InodeId node, bool completes);
+    void send_attr(uint64_t unique, const Result<client::Attr>& attr);
+    void get_attributes(uint64_t unique, InodeId node);
+    void set_attributes(uint64_t unique, InodeId node);
     void change_names(uint64_t unique, const std::vector<Place>& places);
     void note_change();
     void touch(uint64_t unique, InodeId node);
@@ -76,6 +84,7 @@ private:
     std::vector<ScriptedName> names_;
     const InodeId directory_;
     bool has_succeeded_ = false;
+    bool has_timed_out_ = false;
     InodeId resized_;
     std::optional<Conflict> conflict_;
     Lifetime lifetime_;

@@ -10,14 +10,20 @@ uint32_t NodeGenerations::of(InodeId ino) const {
     return found == entries_.end() ? 0 : found->second.generation;
 }
 
+bool NodeGenerations::is_retired(InodeId ino) const {
+    const auto found = entries_.find(ino);
+    return found != entries_.end() && !found->second.is_named;
+}
+
 void NodeGenerations::retire(InodeId ino) {
+    entries_[ino].is_named = false;
     const uint32_t generation = ++entries_[ino].generation;
     if (watcher_) watcher_(ino, generation);
 }
 
 void NodeGenerations::named(InodeId ino) {
     if (const auto found = entries_.find(ino); found != entries_.end())
-        found->second.is_permanent = true;
+        found->second.is_permanent = found->second.is_named = true;
 }
 
 void NodeGenerations::forgotten(InodeId ino) {

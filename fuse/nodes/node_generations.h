@@ -18,8 +18,9 @@ public:
     using Visitor = std::function<void(InodeId ino, uint32_t generation)>;
 
     uint32_t of(InodeId ino) const;
-    void retire(InodeId ino);     // the kernel is about to remove it
-    void named(InodeId ino);      // the kernel has got it
+    bool is_retired(InodeId ino) const;  // the kernel's node may have an earlier generation
+    void retire(InodeId ino);            // the kernel is about to remove it
+    void named(InodeId ino);             // the kernel has got it
     void forgotten(InodeId ino);  // the kernel has returned all lookups that this client counted
     void inherit(InodeId ino, uint32_t generation);  // from the client before this one
 
@@ -32,6 +33,7 @@ private:
         // Two nodes may share the number. Their lookups cannot be told apart, and a crash loses the
         // count, so the entry stays. Only directories that were in use when removed get here.
         bool is_permanent = false;
+        bool is_named = false;  // with this generation
     };
 
     std::unordered_map<InodeId, Entry> entries_;

@@ -48,8 +48,9 @@ Bytes packed(fuse_req_t req, InodeId dir, const client::DirPage& page, size_t si
         }
         if (needed > room) break;
         used += needed;
-        if (plus && entry.attr && param.ino != 0)
-            session_of(req).named(*entry.attr, {dir, entry.name});
+        if (!plus || !entry.attr || param.ino == 0) continue;
+        if (ChangeEvents* events = session_of(req).events()) events->before_naming(entry.attr->ino);
+        session_of(req).named(*entry.attr, {dir, entry.name});
     }
     out.resize(used);
     return out;

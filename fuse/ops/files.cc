@@ -21,13 +21,17 @@ void create_file(
     s.run_change(
         req, "create", {parent}, [=, &s, name = std::string(name), info = *info](RequestPtr r) {
             const auto& caller = r->caller();
+            const auto answer = [=, &s](Request& q, const client::Opened& opened) {
+                if (!s.events() || !s.events()->delays_attributes(
+                                       opened.attr.ino, [=] { r->created(opened, info); }))
+                    q.created(opened, info);
+            };
             s.vfs().create(caller,
                            s.inode(parent),
                            name,
                            mode,
                            static_cast<uint32_t>(info.flags),
-                           done_with<client::Opened>(
-                               r, [info](Request& q, auto& opened) { q.created(opened, info); }));
+                           done_with<client::Opened>(r, answer));
         });
 }
 

@@ -25,6 +25,8 @@ public:
     // The kernel must not keep a program's answer about this name, since a replay may move it.
     virtual bool replays_at(const Place& place) const = 0;
     virtual void attributes_sent(const client::Attr& attr) = 0;
+    // Just before a lookup or a listing is answered with this node.
+    virtual void before_naming(InodeId node) = 0;
     // True: a replay is setting the file's size in the kernel, and `then` runs after it. Newer
     // attributes must not overtake it (V4).
     virtual bool delays_attributes(InodeId file, const Task& then) = 0;

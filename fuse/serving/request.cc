@@ -131,8 +131,10 @@ void Request::entry(const client::Attr& attr, const Place& place) {
     param.generation = session_.known_nodes().generation(attr.ino);
     param.attr.st_ino = session_.vfs().shown_number(attr.ino).value;
     if (KnownNodes::is_stand_in(place.parent)) param.entry_timeout = 0;  // no order finds it
-    if (ChangeEvents* events = session_.events(); events && events->replays_at(place))
-        param.entry_timeout = 0;
+    if (ChangeEvents* events = session_.events()) {
+        events->before_naming(attr.ino);
+        if (events->replays_at(place)) param.entry_timeout = 0;
+    }
     if (fuse_reply_entry(take(), &param) == 0) session_.named(attr, place);
 }
 

@@ -161,7 +161,10 @@ void Session::start_notifier() {
         telling_ = std::make_unique<Telling>(loop_, *this, device_);
         vfs_.parts().pages.set_kernel_sizes(
             static_cast<uint64_t>(getpagesize()), [this](InodeId ino, uint64_t size) {
-                telling_->notifier.raise_size(number(ino), size, [] {});
+                const Task raise = [=, this] {
+                    telling_->notifier.raise_size(number(ino), size, [] {});
+                };
+                if (!events_ || !events_->delays_attributes(ino, raise)) raise();
             });
         vfs_.set_kernel(
             [this](InodeId ino, auto ranges, auto done) {

@@ -76,6 +76,32 @@ def late_events(_: Lab) -> None:
         sh(f"umount {here}/new")
 
 
+def after_a_crash(_: Lab) -> None:
+    """V3 for a directory that only the crashed client has named."""
+    with watching(before=preloaded()) as (mount, there):
+        sh(f"mkdir -p {there}/a/point")
+        catch_up(mount.path, there)
+        sh(f"mount -t tmpfs none {mount.path}/a/point")
+        mount.kill_client()
+        catch_up(mount.path, there)
+        with late(mount, there):
+            sh(f"cd {there}; mv a b; touch a; rm a; mv b a")
+        sh(f"umount {mount.path}/a/point")
+
+
+def growing_file(_: Lab) -> None:
+    """V4: a mapping up to the size that a program has seen never loses its end."""
+    with watching() as (mount, there):
+        sh(f"echo >{there}/log")
+        appender = subprocess.Popen(["bash", "-ec", f"""exec >>{there}/log
+            for _ in {{1..300}}; do printf %5000s; sync {there}/log; done"""])
+        with open(f"{mount.path}/log", "rb") as file:
+            while appender.poll() is None:
+                with mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as mapping:
+                    assert all(mapping[-1] in b" \n" for _look in range(1000))
+        assert appender.returncode == 0
+
+
 def programs_run(_: Lab) -> None:
     """V5: a program is started while its close is replayed."""
     with watching() as (mount, there):
@@ -137,4 +163,9 @@ def options(_: Lab) -> None:
         assert "lumeofs-replay" not in sh(f"cat /proc/{plain.client()}/task/*/comm")
         plain.upgrade("-o inotify")
         assert watcher.through(f"mnt/{name}") == []
+        sh("mount -i -o remount,ro plain")
+        os.mkdir(f"mnt/{name}/waits")
+        until(lambda: "the mount is read-only" in Path(plain.log).read_text())
+        sh("mount -i -o remount,rw plain")
+        watcher.until("CREATE", "waits")
     plain.unmount()

@@ -65,7 +65,7 @@ struct ScriptedKernel {
             body.assign(bytes.begin(), bytes.end());
             return true;
         };
-        host.getattr = [this](InodeId, const auto& done) { asked.push_back(done); };
+        host.getattr = [this](InodeId, Nanos, const auto& done) { asked.push_back(done); };
         host.void_attributes = [this](InodeId node) { voided.push_back(node); };
         host.count_lookup = [this](const client::Attr& attr) { known.named(attr, Place()); };
     }
@@ -184,17 +184,26 @@ TEST_CASE("V3: a replay leaves a directory where the kernel has it") {
     kernel.known.named(node_attr(kDirectory, S_IFDIR), {kParent, "d"});
     CHECK(kernel.look_up(creation, "d") == ENOMEM);
     REQUIRE(creation.conflict());
-    CHECK(creation.conflict()->directory == kDirectory);
+    CHECK(creation.conflict()->node == kDirectory);
 
     Script late(
         kernel.host, FUSE_RENAME, {{{kParent, "old"}, S_IFDIR, kDirectory}, {{kParent, "new"}}});
     CHECK(kernel.look_up(late, "old") == ENOMEM);
 
-    Script removal(kernel.host, FUSE_RMDIR, {{{kParent, "d"}, S_IFDIR, kDirectory, true}});
+    const ScriptedName gone{{kParent, "d"}, S_IFDIR, kDirectory, true};
+    Script overtaken(kernel.host, FUSE_RMDIR, {gone});
+    CHECK(kernel.look_up(overtaken, "d") == 0);
+    kernel.host.has_returned[kDirectory] = true;
+    CHECK(kernel.send(overtaken, kernel_request(FUSE_RMDIR, kParent, "d")) == EPERM);
+    kernel.host.has_returned.clear();
+
+    Script removal(kernel.host, FUSE_RMDIR, {gone});
     CHECK(kernel.look_up(removal, "d") == 0);
     CHECK(kernel.reply<fuse_entry_out>().nodeid == kDirectory.value);
     CHECK(kernel.send(removal, kernel_request(FUSE_RMDIR, kParent, "d")) == 0);
     CHECK(kernel.known.generation(kDirectory) == 1);  // for its return from the trash
+    Script retired(kernel.host, FUSE_RMDIR, {gone});
+    CHECK(kernel.look_up(retired, "d") == ENOMEM);
 }
 
 TEST_CASE("V4: a file gets its present attributes, for no time") {
@@ -235,7 +244,6 @@ TEST_CASE("V6: programs wait for a replay only when it needs no further lock") {
     kernel.cluster_says(node_attr(kFile, S_IFREG));
     CHECK_FALSE(modify.resized());  // a writer may have the file's lock, and wait for attributes
     kernel.send(modify, kernel_request(FUSE_SETATTR, kFile));
-    kernel.cluster_says(node_attr(kFile, S_IFREG));
     CHECK(modify.resized() == kFile);
 }
 
@@ -250,26 +258,37 @@ TEST_CASE("V7: the permission checks of a replay wait for nothing") {
     CHECK(kernel.asked.empty());
 }
 
-TEST_CASE("the news of a move waits for its replay, and the mover only briefly") {
+TEST_CASE("V7: if the cluster is slow, the kernel keeps a file's attributes") {
+    ScriptedKernel kernel;
+    Script modify(kernel.host, FUSE_SETATTR, {{{kParent, "f"}, S_IFREG, kFile}});
+    kernel.look_up(modify, "f");
+    kernel.cluster_says(Status(Errc::timedout));
+    CHECK(kernel.reply<fuse_entry_out>().nodeid == kFile.value);
+    CHECK(kernel.voided == std::vector{kFile});
+    kernel.send(modify, kernel_request(FUSE_SETATTR, kFile));
+    kernel.cluster_says(Status(Errc::timedout));
+    CHECK(kernel.error == EPERM);
+    CHECK(modify.has_timed_out());
+}
+
+TEST_CASE("the news of a move waits briefly for its replay") {
     FakeLoop loop;
-    int followed = 0, confirmed = 0;
-    AwaitedMoves moves(loop, [&](const client::DirectoryNews& news) {
-        ++followed;
-        news.followed();
-    });
-    const client::DirectoryNews news{{kDirectory}, false, [&] { ++confirmed; }};
+    int followed = 0;
+    AwaitedMoves moves(loop, [&](const client::DirectoryNews&) { ++followed; });
+    const client::DirectoryNews news{{kDirectory}, false, nullptr};
     moves.await(news);
-    moves.replayed(kParent);
-    loop.run_for(AwaitedMoves::kMoverWaits);
-    CHECK(std::pair(followed, confirmed) == std::pair(0, 1));
-    moves.replayed(kDirectory);
-    CHECK(std::pair(followed, confirmed) == std::pair(1, 1));
-    moves.replayed(kDirectory);
+    moves.replayed(kParent, true);
+    CHECK(followed == 0);
+    moves.replayed(kDirectory, true);
+    CHECK(followed == 1);
+    moves.replayed(kDirectory, true);
     moves.await(news);
     CHECK(followed == 2);
+    moves.replayed(kDirectory, false);  // too late for an earlier move
     moves.await(news);
+    CHECK(followed == 2);
     loop.run_for(AwaitedMoves::kPatience);
-    CHECK(std::pair(followed, confirmed) == std::pair(3, 3));
+    CHECK(followed == 3);
 }
 
 }  // namespace lumeofs::fusefs
