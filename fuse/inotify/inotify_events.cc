@@ -159,7 +159,8 @@ Task InotifyEvents::then_advance() {
 
 void InotifyEvents::advance() {
     if (is_busy_ || !is_started_) return;
-    const bool must_leave = is_paused_ || loop_.now() - entered_at_ > kStayInMount ||
+    const bool must_leave = is_paused_ || replayer_.has_become_read_only() ||
+                            loop_.now() - entered_at_ > kStayInMount ||
                             replayer_.directories_held() > kDirectoriesHeldMax;
     if (replayer_.is_in_mount() && must_leave) return leave_mount();
     if (is_paused_) return;
@@ -171,7 +172,7 @@ void InotifyEvents::advance() {
     if (!session_.barrier().is_clear()) return timer_.start(kBlockedPause, [this] { advance(); });
     if (!replayer_.is_in_mount()) return enter_mount();
     replay_.raise(steps_.front(), !reader_.has_reached_end(), [this, then = then_advance()] {
-        finish_step(replay_.has_moved_directory());
+        if (!replayer_.has_become_read_only()) finish_step(replay_.has_moved_directory());
         then();
     });
 }

@@ -213,6 +213,7 @@ void RecordReplay::called(const Script& script) {
             return call();
         }
     }
+    if (replayer_.has_become_read_only()) return touch_directories();
     ++weakened_;
     if (kind_ == ChangeKind::written || kind_ == ChangeKind::closed) {
         kind_ = ChangeKind::attributes;

@@ -92,6 +92,7 @@ void Replayer::run(std::unique_ptr<Script> script,
     session_.barrier().begin(thread_.id());
     thread_.run(ReplayThread::Identity::replay, std::move(job), [=, this](int error) {
         session_.barrier().finish();
+        is_read_only_ |= error == EROFS;
         const std::unique_ptr<Script> finished = std::move(script_);
         send_delayed();
         done(*finished, error);
@@ -123,6 +124,7 @@ void Replayer::enter_mount(const client::StatusDone& done) {
 
 void Replayer::leave_mount(const Task& done) {
     held_.clear();
+    is_read_only_ = false;
     const auto leave = [](ReplayCalls& calls) { return calls.leave_mount(), 0; };
     thread_.run(kOrdinaryIdentity, leave, [done](int) { done(); });
 }

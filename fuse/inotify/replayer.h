@@ -31,6 +31,7 @@ public:
     void enter_mount(const client::StatusDone& done);
     void leave_mount(const Task& done);
     bool is_in_mount() const { return !held_.empty(); }
+    bool has_become_read_only() const { return is_read_only_; }  // since it has entered
     size_t directories_held() const { return held_.size(); }
     Place hidden_place() { return {hidden_, std::to_string(++hidden_names_)}; }  // a new one
 
@@ -71,6 +72,7 @@ private:
     ScriptHost host_;
     InodeId hidden_;
     uint64_t hidden_names_ = 0;
+    bool is_read_only_ = false;
     std::set<InodeId> held_;
     std::vector<Place> places_;  // of the replay, also between its tries
     std::unique_ptr<Script> script_;

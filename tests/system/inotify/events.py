@@ -114,7 +114,8 @@ def programs_run(_: Lab) -> None:
 def other_changes(lab: Lab) -> None:
     """An exchange, the trash, a gap, and a change of leader."""
     with watching() as (mount, there), Watcher(mount.path, ["."]) as watcher:
-        sh(f"lumeofs trash keep 1d; cd {there}; echo >a; echo >b; mkdir d; echo >d/f")
+        sh(f"lumeofs trash time /{mount.path} 1d")
+        sh(f"cd {there}; echo >a; echo >b; mkdir d; echo >d/f")
         watcher.through(there)
         rename = ctypes.CDLL(None).renameat2
         assert rename(-100, f"{there}/a".encode(), -100, f"{there}/b".encode(), 2) == 0
@@ -149,7 +150,7 @@ def options(_: Lab) -> None:
     for option in "ro", "idmap":
         sh(f"lumeofs-fuse $LUMEOFS_METADS refused -o inotify,{option}",
            f"inotify does not work with {option}", status=1)
-    sh("""lumeofs token create --name reader --root --read-only |
+    sh("""lumeofs token create --name reader --root --ro |
           lumeofs join - --etc /etc/lumeofs/reader""")
     reader = Mount("reader", "inotify,key_file=/etc/lumeofs/reader/client.key", source=f":/{name}")
     catch_up("reader", f"mnt/{name}")
@@ -161,7 +162,7 @@ def options(_: Lab) -> None:
     with Watcher("plain", ["."]) as watcher:
         os.mkdir(f"mnt/{name}/unheard")
         assert "lumeofs-replay" not in sh(f"cat /proc/{plain.client()}/task/*/comm")
-        plain.upgrade("-o inotify")
+        plain.upgrade("--options inotify")
         assert watcher.through(f"mnt/{name}") == []
         sh("mount -i -o remount,ro plain")
         os.mkdir(f"mnt/{name}/waits")
