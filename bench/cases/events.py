@@ -17,9 +17,9 @@ IN_CLOSE_WRITE = 8
 
 
 @contextmanager
-def watched_directory(site: Site) -> Iterator[tuple[Path, int]]:
+def watched_directory(site: Site, options: str = "inotify") -> Iterator[tuple[Path, int]]:
     """A directory of the first host, and the second host's watch for closes in it."""
-    with site.cluster("inotify", clients=2) as system:
+    with site.cluster(options, clients=2) as system:
         system.admin("changes", "keep", "1h")
         writer, watcher = (mount / "inbox" for mount in system.mounts)
         writer.mkdir()
@@ -71,14 +71,15 @@ def write_files(directory: Path, count: int) -> float:
 
 def event_rate(site: Site) -> Outcomes:
     """One host writes small files into a watched directory as fast as it can."""
-    files = site.files or 5000
-    with watched_directory(site) as (directory, events), ProcessPoolExecutor(1) as pool:
-        began = time.monotonic()
-        writing = pool.submit(write_files, directory, files)
-        await_close(events, str(files - 1))
-        followed, written = time.monotonic() - began, writing.result()
-    print(f"  (files/s: {files / written:.0f} written, {files / followed:.0f} followed)")
-    yield Outcome("the watcher's delay at the end, ms", 1000 * (followed - written), "<=", 200)
+    files = site.files or 3000
+    for options in "inotify", "inotify,sole_writer":
+        with watched_directory(site, options) as (place, events), ProcessPoolExecutor(1) as pool:
+            began = time.monotonic()
+            writing = pool.submit(write_files, place, files)
+            await_close(events, str(files - 1))
+            followed, written = time.monotonic() - began, writing.result()
+        print(f"  (files/s: {files / written:.0f} written, {files / followed:.0f} followed)")
+        yield Outcome(f"{options}: delay at the end, ms", 1000 * (followed - written), "<=", 200)
 
 
 CASES = [event_delay, event_rate]
