@@ -3,7 +3,6 @@
 
 #include <sched.h>
 #include <sys/eventfd.h>
-#include <sys/fsuid.h>
 #include <sys/prctl.h>
 
 #include <cerrno>
@@ -11,7 +10,7 @@
 #include <utility>
 
 #include "common/base/assert.h"
-#include "fuse/serving/replay_barrier.h"
+#include "fuse/nodes/own_mount.h"
 
 namespace lumeofs::fusefs {
 namespace {
@@ -24,16 +23,6 @@ bool separate_from_process(unsigned kept_descriptor) {
     return close_range(kept_descriptor + 1, ~0U, CLOSE_RANGE_UNSHARE) == 0 &&
            (kept_descriptor == 0 || close_range(0, kept_descriptor - 1, 0) == 0) &&
            unshare(CLONE_FS) == 0;
-}
-
-// For this thread alone. Unlike another user, another group costs no capability.
-bool use_group(gid_t group) {
-    const auto present = [] { return static_cast<gid_t>(setfsgid(static_cast<gid_t>(-1))); };
-    if (present() == group) return true;
-    const int is_dumpable = prctl(PR_GET_DUMPABLE);  // the change clears it for the whole process
-    setfsgid(group);
-    if (is_dumpable == 1) prctl(PR_SET_DUMPABLE, 1);
-    return present() == group;
 }
 
 }  // namespace
@@ -75,7 +64,7 @@ void ReplayThread::work() {
         changed_.wait(lock, [this] { return ends_ || job_; });
         if (ends_) return;
         const Job job = std::exchange(job_, nullptr);
-        const gid_t group = identity_ == Identity::replay ? ReplayBarrier::kGroup : getegid();
+        const gid_t group = identity_ == Identity::replay ? kReplayGroup : getegid();
         lock.unlock();
         const int result = is_separate && use_group(group) ? job(calls) : EPERM;
         lock.lock();

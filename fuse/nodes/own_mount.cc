@@ -2,7 +2,9 @@
 #include "fuse/nodes/own_mount.h"
 
 #include <fcntl.h>
+#include <sys/fsuid.h>
 #include <sys/mount.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
@@ -17,6 +19,15 @@ struct NodeHandle {  // the file_handle of a FUSE node
 };
 
 }  // namespace
+
+bool use_group(gid_t group) {
+    const auto present = [] { return static_cast<gid_t>(setfsgid(static_cast<gid_t>(-1))); };
+    if (present() == group) return true;
+    const int is_dumpable = prctl(PR_GET_DUMPABLE);  // the change clears it for the whole process
+    setfsgid(group);
+    if (is_dumpable == 1) prctl(PR_SET_DUMPABLE, 1);
+    return present() == group;
+}
 
 int open_path(int from, const std::string& path, uint64_t resolve, uint64_t flags) {
     open_how how = {O_PATH | O_CLOEXEC | flags, 0, resolve | RESOLVE_NO_SYMLINKS};

@@ -13,6 +13,11 @@ namespace lumeofs::fusefs {
 
 inline constexpr uint64_t kInside = RESOLVE_BENEATH | RESOLVE_NO_XDEV;
 
+// With this file system group, root's calls are known as replays in any client of the mount.
+inline constexpr gid_t kReplayGroup = 4'294'921'286;
+// For this thread alone. Unlike another user, another group costs no capability.
+bool use_group(gid_t group);
+
 // It follows no symbolic link.
 int open_path(int from, const std::string& path, uint64_t resolve, uint64_t flags = 0);
 // Root gets a copy of the mount, so that umount(8) does not find it busy.

@@ -71,7 +71,11 @@ void Walk::replay(int root, const Step& step) {
     const uint64_t old_parent = number_of(from);
     replays_ = number_of(to) == step.parent_number && old_parent != step.parent_number &&
                (by_handle || old_parent == step.old_parent_number);
-    if (replays_) renameat2(from, name.c_str(), to, step.place.name.c_str(), RENAME_NOREPLACE);
+    if (replays_) {
+        use_group(kReplayGroup);  // after a crash, root's successor then refuses the rename
+        renameat2(from, name.c_str(), to, step.place.name.c_str(), RENAME_NOREPLACE);
+        use_group(getegid());
+    }
     replays_ = found_old_name_ = false;
     for (int descriptor : {mount, directory, from, to}) close(descriptor);
 }

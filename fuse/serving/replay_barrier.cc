@@ -31,7 +31,7 @@ bool is_from_kernel(const fuse_in_header& header, View request) {
 
 ReplayBarrier::Origin ReplayBarrier::origin_of(View request) const {
     const auto& header = *reinterpret_cast<const fuse_in_header*>(request.data());
-    const bool has_identity = header.uid == 0 && header.gid == kGroup;
+    const bool has_identity = header.uid == 0 && header.gid == kReplayGroup;
     const bool is_marked = !is_clear() && static_cast<pid_t>(header.pid) == saved_.thread;
     if ((!has_identity && !is_marked) || is_from_kernel(header, request)) return Origin::program;
     if (is_marked && is_own_) return has_identity ? Origin::own_replay : Origin::refused;

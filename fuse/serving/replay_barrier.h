@@ -3,7 +3,7 @@
 // the cluster (V1). Every mount has one, because its predecessor may have had -o inotify.
 //
 // Each of two marks stops a request by itself:
-//   - the identity: a replay runs as root with the file system group kGroup;
+//   - the identity: a replay runs as root with the file system group kReplayGroup;
 //   - the thread: it is in the ledger before its call begins. A killed thread still finishes that
 //     call, so a successor keeps the mark until the thread has ended.
 // A release that knows neither mark refuses such a ledger, and no handover starts while there is a
@@ -15,14 +15,13 @@
 #include <memory>
 
 #include "client/crash_ledger.h"
+#include "fuse/nodes/own_mount.h"
 #include "fuse/serving/change_events.h"
 
 namespace lumeofs::fusefs {
 
 class ReplayBarrier {
 public:
-    static constexpr gid_t kGroup = 4'294'921'286;
-
     enum class Origin {
         program,
         own_replay,  // it has both marks

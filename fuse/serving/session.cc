@@ -229,8 +229,9 @@ bool Session::receive_one() {
 bool Session::stops_at_barrier(View request) {
     const ReplayBarrier::Origin origin = barrier_.origin_of(request);
     if (origin == ReplayBarrier::Origin::program) return false;
-    dispatched_ = request;
     const auto& header = *reinterpret_cast<const fuse_in_header*>(request.data());
+    if (is_own_walk(static_cast<pid_t>(header.pid))) return false;  // the handlers know its rename
+    dispatched_ = request;
     if (origin == ReplayBarrier::Origin::own_replay && events_) {
         events_->answer(request);
     } else {

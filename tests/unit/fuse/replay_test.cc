@@ -107,7 +107,7 @@ TEST_CASE("V1: no request with the identity of replays reaches a handler") {
                                 opcode == FUSE_RELEASE || opcode == FUSE_RELEASEDIR ||
                                 opcode == FUSE_INTERRUPT || opcode == FUSE_DESTROY;
         const Bytes request = kernel_request<fuse_write_in>(opcode, kParent, "f", fuse_write_in{});
-        CHECK(barrier.origin_of(sent_by(7, ReplayBarrier::kGroup, request)) ==
+        CHECK(barrier.origin_of(sent_by(7, kReplayGroup, request)) ==
               (is_no_call ? Origin::program : Origin::refused));
         CHECK(barrier.origin_of(sent_by(7, 0, request)) == Origin::program);
     }
@@ -117,7 +117,7 @@ TEST_CASE("V1: the script gets only requests with both marks") {
     ReplayBarrier barrier;
     const Bytes unlink = kernel_request(FUSE_UNLINK, kParent, "f");
     barrier.begin(7);
-    CHECK(barrier.origin_of(sent_by(7, ReplayBarrier::kGroup, unlink)) == Origin::own_replay);
+    CHECK(barrier.origin_of(sent_by(7, kReplayGroup, unlink)) == Origin::own_replay);
     CHECK(barrier.origin_of(sent_by(7, 0, unlink)) == Origin::refused);
     CHECK(barrier.origin_of(sent_by(8, 0, unlink)) == Origin::program);
     barrier.finish();
