@@ -74,7 +74,7 @@ void Upkeep::report(bool is_stopping) {
 Status Upkeep::expire_uploads(const std::stop_token& stop) {
     const Nanos before = gateway_.clock.wall_now() - gateway_.options.upload_expiry;
     const auto expire = [this, before](const AccessKey& key) -> Status {
-        LFS_ASSIGN(auto connection, gateway_.keys.connect(key));
+        LFS_ASSIGN(auto connection, gateway_.keys.connect_briefly(key));
         LFS_ASSIGN(const uint64_t count,
                    store::Store(std::move(connection)).expire_uploads(before));
         gateway_.statistics.expired_uploads += count;

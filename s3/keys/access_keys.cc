@@ -14,12 +14,14 @@ namespace {
 
 constexpr size_t kAccessKeyIdMax = 32;
 constexpr const char* kPublicKeyPrefix = "public.";  // and a bucket, instead of a key's ID
-constexpr size_t kKeyConnectionsMax = 1'024;
-constexpr uint64_t kIdleRoundsMax = 60;
 constexpr uint64_t kRoundsPerFullCheck = 12;
 
 Status unknown_access_key() {
     return Status(Errc::acces, "the access key does not exist or is no longer valid");
+}
+
+uint16_t generation_of(const AccessKey& key) {
+    return key.token ? key.token->generation : uint16_t{0};
 }
 
 Result<AccessKey> access_key_in(const Json& item) {
@@ -32,18 +34,6 @@ Result<AccessKey> access_key_in(const Json& item) {
 }
 
 }  // namespace
-
-Status AccessKeys::Turns::take(const std::function<Status()>& attempt) {
-    const uint64_t before = failures_;
-    const std::lock_guard lock(mutex_);
-    if (failures_ != before) return last_failure_;
-    Status status = attempt();
-    if (!status.is_ok() && status.code() != Errc::acces) {
-        last_failure_ = status;
-        ++failures_;
-    }
-    return status;
-}
 
 Result<std::unique_ptr<AccessKeys>> AccessKeys::open(Options options) {
     const bool has_file = !options.key_file.empty();
@@ -135,44 +125,43 @@ Result<std::vector<AccessKey>> AccessKeys::all() {
     }
 }
 
-std::shared_ptr<AccessKeys::Connection> AccessKeys::connection_of(const AccessKey& key) {
-    std::shared_ptr<Connection> evicted;  // closes after the lock is released
-    const std::lock_guard lock(mutex_);
-    if (!connections_.contains(key.id) && connections_.size() >= kKeyConnectionsMax) {
-        const auto oldest = std::ranges::min_element(
-            connections_, {}, [](const auto& one) { return one.second->last_use; });
-        evicted = std::move(oldest->second);
-        connections_.erase(oldest);
-    }
-    std::shared_ptr<Connection>& connection = connections_[key.id];
-    // A connection renews its key itself, unless it was cut off during the whole rotation.
-    const uint16_t generation = key.token ? key.token->generation : uint16_t{0};
-    if (connection && connection->generation < generation) evicted.swap(connection);
-    if (!connection) {
-        connection = std::make_shared<Connection>();
-        connection->generation = generation;
-    }
-    connection->last_use = ++uses_;
-    connection->idle_rounds = 0;
-    return connection;
-}
-
-Result<store::Connection> AccessKeys::connect(const AccessKey& key) {
-    const std::shared_ptr<Connection> connection = connection_of(key);
-    const auto start = [&]() -> Status {
-        if (connection->fs) return {};
+Result<store::Connection> AccessKeys::start(const AccessKey& key, KeyConnection& connection) const {
+    const auto attempt = [&]() -> Status {
+        if (connection.fs) return {};
         auto fs = std::make_shared<store::Session>(key.token, key.bucket);
         if (key.token) fs->act_as(0, 0);  // the export maps root to the key's user
         fs->renew_key_in_memory();
-        connection->is_starting = true;
+        connection.is_starting = true;
         const Status started = fs->start(options_.client);
-        connection->is_starting = false;
+        connection.is_starting = false;
         LFS_TRY(started);
-        connection->fs = std::move(fs);
+        connection.fs = std::move(fs);
         return {};
     };
-    LFS_TRY(connection->turns.take(start));
-    return connection->fs;
+    LFS_TRY(connection.turns.take(attempt));
+    return connection.fs;
+}
+
+Result<store::Connection> AccessKeys::connect(const AccessKey& key) {
+    ConnectionTable::Dropped dropped;
+    std::unique_lock lock(mutex_);
+    const auto connection = connections_.use(key.id, generation_of(key), &dropped);
+    lock.unlock();
+    dropped.clear();  // first, so that the leader has room for the new session
+    return start(key, *connection);
+}
+
+// It is in the table while it starts, so that idle connections make room for it.
+Result<store::Connection> AccessKeys::connect_briefly(const AccessKey& key) {
+    ConnectionTable::Dropped dropped;  // they close after the lock is released
+    std::unique_lock lock(mutex_);
+    const auto connection = connections_.borrow(key.id, generation_of(key), &dropped);
+    lock.unlock();
+    Result<store::Connection> started = start(key, *connection);
+    lock.lock();
+    connections_.give_back(key.id, &dropped);
+    lock.unlock();
+    return started;
 }
 
 // The next request to /login/renew tells the cluster that the file is written.
@@ -216,20 +205,10 @@ void AccessKeys::check_cached_keys(uint16_t generation) {
     }
 }
 
-// A leader without room for another session lets it wait. Those unused for a round then make room.
 void AccessKeys::close_idle_connections(bool has_leader) {
-    std::vector<std::shared_ptr<Connection>> idle;  // they close after the lock is released
+    ConnectionTable::Dropped idle;  // they close after the lock is released
     const std::lock_guard lock(mutex_);
-    uint64_t rounds_max = kIdleRoundsMax;
-    for (const auto& [id, connection] : connections_) {
-        const bool is_starting = has_leader && connection->is_starting;
-        if (std::exchange(connection->was_starting, is_starting) && is_starting) rounds_max = 1;
-    }
-    for (auto& [id, connection] : connections_) {
-        if (++connection->idle_rounds > rounds_max && !connection->is_starting)
-            idle.push_back(std::move(connection));
-    }
-    std::erase_if(connections_, [](const auto& one) { return !one.second; });
+    idle = connections_.end_round(has_leader);
 }
 
 void AccessKeys::maintain() {

@@ -6,13 +6,12 @@
 // itself; a retired secret is refused after the next maintain(). Blocking; thread-safe.
 #pragma once
 
-#include <atomic>
 #include <map>
 #include <memory>
 #include <mutex>
 
 #include "common/admin/admin_client.h"
-#include "s3/store/session.h"
+#include "s3/keys/connection_table.h"
 
 namespace lumeofs::s3 {
 
@@ -41,40 +40,23 @@ public:
     Result<std::vector<AccessKey>> all();                      // that are valid and may write
     // Call it only for a request with a valid signature. Errc::acces: the cluster refuses the key.
     Result<store::Connection> connect(const AccessKey& key);
+    // For background work. A key that is not in use gets a connection that closes with the result.
+    Result<store::Connection> connect_briefly(const AccessKey& key);
     // Call it every few seconds, from one thread. It renews the key file, checks the cached keys
     // and closes idle connections.
     void maintain();
     std::shared_ptr<AdminClient> admin();
 
 private:
-    // Lets one thread at a time ask the cluster. An outage fails all that waited for that attempt,
-    // so that their timeouts do not add up.
-    class Turns {
-    public:
-        Status take(const std::function<Status()>& attempt);
-
-    private:
-        std::mutex mutex_;
-        std::atomic<uint64_t> failures_ = 0;
-        Status last_failure_;
-    };
     struct CachedKey {
         AccessKey key;
         bool was_used = true;  // since the last check
-    };
-    struct Connection {
-        Turns turns;  // guards `fs`
-        store::Connection fs;
-        uint16_t generation = 0;
-        uint64_t last_use = 0, idle_rounds = 0;
-        std::atomic<bool> is_starting = false;
-        bool was_starting = false;  // in the previous round
     };
 
     std::optional<AccessKey> cached(const std::string& access_key_id);
     Result<AccessKey> cached_or_fetched(const std::string& id);
     Result<AccessKey> fetch(const std::string& access_key_id);
-    std::shared_ptr<Connection> connection_of(const AccessKey& key);
+    Result<store::Connection> start(const AccessKey& key, KeyConnection& connection) const;
     Status renew_own_key(const auth::Token& renewed);
     void check_cached_keys(uint16_t generation);
     void close_idle_connections(bool has_leader);
@@ -87,8 +69,7 @@ private:
     std::mutex mutex_;  // guards the rest; never held while waiting for the cluster
     std::shared_ptr<AdminClient> admin_;
     std::map<std::string, CachedKey> keys_;
-    std::map<uint64_t, std::shared_ptr<Connection>> connections_;
-    uint64_t uses_ = 0;
+    ConnectionTable connections_;
 };
 
 }  // namespace lumeofs::s3
