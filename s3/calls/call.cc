@@ -16,12 +16,6 @@ Result<std::optional<std::string>> single_etag(const Request& request, const std
 
 }  // namespace
 
-Reply empty_reply(int status) {
-    Reply reply(status, "", "");
-    reply.headers.clear();
-    return reply;
-}
-
 Reply xml_reply(XmlWriter& xml) { return {200, "application/xml", xml.finish()}; }
 
 std::string in_quotes(const std::string& etag) { return '"' + etag + '"'; }

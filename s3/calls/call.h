@@ -31,7 +31,11 @@ struct Call {
     std::function<void()> accept = {};
 };
 
-Reply empty_reply(int status);
+inline Reply empty_reply(int status) {
+    Reply reply(status, "", "");
+    reply.headers.clear();
+    return reply;
+}
 Reply xml_reply(XmlWriter& xml);
 std::string in_quotes(const std::string& etag);
 void add_time(XmlWriter& xml, std::string_view element, int64_t time_ns);

@@ -16,5 +16,6 @@ target_link_libraries(fuzz_s3 PRIVATE lumeo_s3_protocol lumeo_admin)
 target_link_libraries(fuzz_input PRIVATE lumeo_config)
 if(LUMEO_FUZZ)  # only these files, not all of a chunkd or gateway
     target_sources(fuzz_grant PRIVATE ../../chunkd/service/admission.cc ../../chunkd/replication/base/configuration.cc)
-    target_sources(fuzz_s3 PRIVATE ../../s3/calls/form_policy.cc ../../s3/keys/credentials_file.cc)
+    target_sources(fuzz_s3 PRIVATE ../../s3/calls/form_policy.cc ../../s3/cors.cc
+        ../../s3/keys/credentials_file.cc)
 endif()

@@ -3,8 +3,11 @@
 // them. A violation ends the program.
 #pragma once
 
+#include <algorithm>
+
 #include "common/base/text.h"
 #include "s3/calls/form_policy.h"
+#include "s3/cors.h"
 #include "s3/keys/credentials_file.h"
 #include "s3/protocol/encoding.h"
 #include "s3/protocol/limits.h"
@@ -31,18 +34,41 @@ inline void check_error(const Status& status) {
     LFS_ASSERT(escape_controls(status.text()) == status.text());
 }
 
+inline bool is_one_line(const std::string& text) { return text.find_first_of("\r\n") == text.npos; }
+
+inline void check_cors(const Request& request) {
+    const Cors cors({"https://app.test", "https://*.app.test"}, request);
+    const Result<http::Reply> preflight = cors.answer_preflight(request);
+    check_error(preflight.status());
+    http::Reply reply = preflight ? *preflight : http::Reply(403, "", "");
+    cors.add_headers(&reply);
+    for (const auto& [name, value] : reply.headers) LFS_ASSERT(is_one_line(value));
+    const std::string& allowed = reply.headers["Access-Control-Allow-Origin"];
+    LFS_ASSERT(!preflight || !allowed.empty());
+    if (allowed.empty()) return;
+    LFS_ASSERT(allowed == request.header("origin") && allowed.starts_with("https://"));
+    LFS_ASSERT(allowed == "https://app.test" || allowed.ends_with(".app.test"));
+}
+
+inline Status check_metadata(const Request& request, std::string_view forged) {
+    LFS_ASSIGN(Fields stored, metadata_to_store(request));
+    stored.emplace_back("x-amz-meta-forged", forged);
+    LFS_ASSIGN(const Fields sent, metadata_to_send(request, stored));
+    for (const auto& [name, value] : sent) LFS_ASSERT(is_one_line(name + value));
+    return {};
+}
+
 inline Status check_head(std::string_view input) {
     LFS_ASSIGN(Request request, parse_head(input));
+    check_cors(request);
     const Result<Signature> signature = parse_signature(request, kExampleTime);
     check_error(signature.status());
     if (signature) LFS_ASSERT(!verify_signature(request, *signature, "unknown to the input"));
     LFS_TRY(move_parameters_to_headers(&request));
-    LFS_ASSIGN(Fields stored, metadata_to_store(request));
-    stored.emplace_back("x-amz-meta-forged", input);
-    LFS_ASSIGN(const Fields sent, metadata_to_send(request, stored));
-    for (const auto& [name, value] : sent)
-        LFS_ASSERT((name + value).find_first_of("\r\n") == name.npos);
-    return {};
+    LFS_TRY(check_metadata(request, input));
+    LFS_ASSIGN(const Checksum expected, checksum_in(request.headers));
+    const std::string payload = signature ? signature->payload : kUnsignedPayload;
+    return Body::open(request, payload, Signer({}, ""), expected).status();
 }
 
 inline Result<std::string> decode_chunks(std::string_view input, size_t piece_bytes) {
@@ -91,6 +117,10 @@ inline void check_forms(std::string_view input) {
         const Result<Signature> signature = parse_form_signature(*whole);
         check_error(signature.status());
         if (signature) LFS_ASSERT(!verify_form_signature(*whole, *signature, "unknown").is_ok());
+        // The file stands for the policy, since random changes do not get through Base64.
+        const auto admitted = post_form(whole->back().second, {whole->begin(), whole->end() - 1});
+        check_error(admitted.status());
+        if (admitted) check_error(check_metadata(admitted->request, input));
     }
     const Result<FormUpload> upload = post_form(input, {{"key", "u/${filename}"}});
     check_error(upload.status());
@@ -104,6 +134,8 @@ inline void check_parsers(std::string_view input) {
         if (tags)
             LFS_ASSERT(tags->size() <= kTagsMax && *parse_tag_header(tag_header(*tags)) == *tags);
     }
+    if (const auto pattern = parse_origin_pattern(input))
+        LFS_ASSERT(std::ranges::count(*pattern, '*') <= 1 && is_one_line(*pattern));
     if (const auto found = parse_credentials(input))
         LFS_ASSERT(!found->secret.empty() && input.find(found->secret) != input.npos);
     check_error(check_head(input));

@@ -9,35 +9,18 @@
 #include "s3/protocol/body.h"
 #include "s3/protocol/limits.h"
 #include "tests/fuzz/s3_properties.h"
+#include "tests/fuzz/s3_samples.h"
 
 namespace lumeofs::s3 {
 namespace {
 
 // Amazon's published test vectors for Signature Version 4.
 constexpr const char* kExampleSecret = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY";
-const std::string kPresignedHead =
-    "GET /test.txt?X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Date=20130524T000000Z"
-    "&X-Amz-Credential=AKIAIOSFODNN7EXAMPLE%2F20130524%2Fus-east-1%2Fs3%2Faws4_request"
-    "&X-Amz-Expires=86400&X-Amz-SignedHeaders=host"
-    "&X-Amz-Signature=aeeed9bbccd4d02ee5c0109b86d86835f995330da4c265957d157751f604d404\n"
-    "Host:examplebucket.s3.amazonaws.com";
 // Amazon's example of Signature Version 2, which expires at kVersion2Expiry.
 constexpr int64_t kVersion2Expiry = 1'175'139'620;
 const std::string kVersion2Head =
     "GET /photos/puppy.jpg?AWSAccessKeyId=AKIAIOSFODNN7EXAMPLE&Expires=1175139620"
     "&Signature=NpgCjnDzrM%2BWFzoENXmpNDUsSn8%3D\nHost:johnsmith.s3.test";
-const std::string kPolicy =
-    R"({"expiration": "2013-05-24T00:00:01.000Z", "conditions": [{"bucket": "b"},)"
-    R"( ["starts-with", "$key", "u/"], ["content-length-range", 1, 9]]})";
-const std::string kChunkedHead =
-    "PUT /examplebucket/chunkObject.txt\nHost:s3.amazonaws.com\nx-amz-date:20130524T000000Z\n"
-    "x-amz-storage-class:REDUCED_REDUNDANCY\nContent-Encoding:aws-chunked\n"
-    "x-amz-content-sha256:STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER\n"
-    "x-amz-decoded-content-length:66560\nx-amz-trailer:x-amz-checksum-crc32c\n"
-    "Authorization:AWS4-HMAC-SHA256 Credential=ID/20130524/us-east-1/s3/aws4_request,"
-    "SignedHeaders=content-encoding;host;x-amz-content-sha256;x-amz-date;"
-    "x-amz-decoded-content-length;x-amz-storage-class;x-amz-trailer,"
-    "Signature=106e2a8a18243abcf37539882f36619c00e2dfc72633413f02d3b74544bfeb8e";
 const std::string kChunkedBody =
     "10000;chunk-signature=b474d8862b1487a5145d686f57f013e54db672cee1c953b3010fb58501ef5aa2\r\n" +
     std::string(65'536, 'a') +
@@ -196,10 +179,6 @@ TEST_CASE("a URL of Signature Version 2 holds only for its time, call and header
         CHECK_MESSAGE(sent(change.first, change.second) == "SignatureDoesNotMatch", change.second);
 }
 
-std::string form_part(const std::string& parameters, const std::string& content) {
-    return "--B\r\nContent-Disposition: form-data; " + parameters + "\r\n\r\n" + content + "\r\n";
-}
-
 TEST_CASE("a form decodes the same in pieces of any size, up to its limit") {
     const std::string pieces[] = {"\r\n", "\r\n-", "\r\n--", "\r\n--b", "x--B", "\r", "data"};
     for (uint64_t seed = 0; seed < 300; ++seed) {
@@ -311,23 +290,7 @@ TEST_CASE("a credentials file has the secret that its writer means, or is refuse
 }
 
 TEST_CASE("the parsers keep their properties on damaged requests") {
-    const std::string samples[] = {
-        kPresignedHead,
-        kChunkedHead,
-        "GET /b/k?AWSAccessKeyId=a&Expires=1369353601&Signature=s&tagging&content-type=a",
-        kPolicy,
-        form_part("name=policy", "p") + form_part("name=signature", "s") +
-            form_part("name=AWSAccessKeyId", "a") + form_part("name=\"file\"; filename=f", "d") +
-            "--B--",
-        "<Tagging><TagSet><Tag><Key>a</Key><Value>&#9;b</Value></Tag></TagSet></Tagging>",
-        "a=b&c%20=%c3%a9",
-        "AWS_ACCESS_KEY_ID='a'\nexport AWS_SECRET_ACCESS_KEY=\"b\" # c",
-        "GET /b/k?response-expires=a%0Ab&x-amz-meta-a=%0d\nx-amz-meta-b:c",
-        "<Delete><Object><Key>a&amp;\r\xc3\xa9]]&gt;</Key></Object></Delete>",
-        "3\r\nabc\r\n1\r\n\n\r\n0\r\nt:v\r\n\r\n",
-        "bytes=7-49",
-        "bytes=-18446744073709551615",
-        "/b/k%20?versionId=null"};
+    const std::vector<std::string> samples = parser_samples();
     for (uint64_t seed = 0; seed < 7'000; ++seed) {
         CAPTURE(seed);
         Prng prng(seed);
