@@ -2,7 +2,8 @@
 """Measures the S3 gateway against its targets, on three metads and three chunkds with keys.
 
 Needs root and a build. Everything runs in a network namespace without a route out.
-The exit status is 1 if a target is missed. `small` needs SeaweedFS's program `weed` in PATH.
+The exit status is 1 if a target is missed.
+`small` and `listing` need SeaweedFS's program `weed` in PATH.
 """
 import argparse
 import hashlib
@@ -24,7 +25,7 @@ from typing import TypeVar
 sys.path.insert(0, os.path.dirname(__file__) + "/../tests/support/lab")
 from gateways import (  # type: ignore  # noqa: E402
     Client, create_access_key, loopback_bytes, response_on, start_gateway)
-from lab import Lab, run_apart, sh, until  # type: ignore  # noqa: E402
+from lab import Lab, http_request, run_apart, sh, until  # type: ignore  # noqa: E402
 
 MIB = 1 << 20
 BLOCK = os.urandom(MIB)
@@ -97,11 +98,13 @@ def large(client: Client, scale: int) -> list[bool]:
             judge("GET against the mount", get / read, ">=", 0.8)]
 
 
-def requests_per_second(client: Client, method: str, prefix: str, count: int) -> float:
-    """The requests are signed beforehand, so that this process costs little."""
+def requests_per_second(client: Client, method: str, pattern: str, count: int) -> float:
+    """The keys are `pattern` with a number. The requests are signed beforehand, so that this
+    process costs little."""
     data = BLOCK[:4096]
     sent, wanted = (data, b"") if method == "PUT" else (b"", data)
-    waiting = [client.sign(method, f"bench/{prefix}/{i}", len(sent)) + sent for i in range(count)]
+    waiting = [client.sign(method, "bench/" + pattern.format(i), len(sent)) + sent
+               for i in range(count)]
     with ExitStack() as stack, selectors.DefaultSelector() as selector:
         began = time.perf_counter()
         for _ in range(16):
@@ -131,10 +134,12 @@ def seaweedfs() -> Iterator[Client]:
     Path("weed/s3.json").write_text(json.dumps({"identities": [{
         "name": "bench", "actions": ["Admin", "Read", "Write", "List"],
         "credentials": [{"accessKey": peer.key[0], "secretKey": peer.key[1]}]}]}), "ascii")
-    commands = ["master -port=19333 -mdir=master -defaultReplication=002 -volumeSizeLimitMB=256",
+    commands = ["master -port=19333 -mdir=master -defaultReplication=002 -volumeSizeLimitMB=256 "
+                "-telemetry=false",
                 *(f"volume -port=1808{i} -dir={i} -max=30 -mserver=127.0.0.1:19333" for i in "123"),
                 "filer -port=18888 -master=127.0.0.1:19333 -defaultStoreDir=filer "
-                "-defaultReplicaPlacement=002 -s3 -s3.port=18333 -s3.config=s3.json"]
+                "-defaultReplicaPlacement=002 -s3 -s3.port=18333 -s3.config=s3.json "
+                "-localSocket=filer.sock -s3.localSocket=s3.sock"]
     environment = {"PATH": os.environ["PATH"], "AWS_EC2_METADATA_DISABLED": "true"}
     with ExitStack() as stack, open("/var/log/lumeofs/weed.log", "ab") as log:
         for command in commands:
@@ -144,7 +149,7 @@ def seaweedfs() -> Iterator[Client]:
         until(lambda: peer.call("PUT", "bench"), 120)
         until(lambda: peer.call("PUT", "bench/first", BLOCK))
         # It answers some of the first parallel requests with 500, while it creates its volumes.
-        until(lambda: requests_per_second(peer, "PUT", "warm", 300))
+        until(lambda: requests_per_second(peer, "PUT", "warm/{}", 300))
         sh("for server in 1 2 3; do ls weed/$server/bench_*.dat; done")
         yield peer
 
@@ -156,7 +161,7 @@ def small(client: Client, scale: int) -> list[bool]:
     verdicts = []
     with seaweedfs() as peer:
         for method in ("PUT", "GET"):
-            rounds = [[requests_per_second(one, method, f"small{number}", 4000 // scale)
+            rounds = [[requests_per_second(one, method, f"small{number}/{{}}", 2000 // scale)
                        for one in (client, peer)] for number in range(3)]
             ours, theirs = medians(rounds)
             print(f"4 KiB {method}/s: LumeoFS {ours:.0f}, SeaweedFS {theirs:.0f}")
@@ -178,6 +183,27 @@ def completion(client: Client, scale: int) -> list[bool]:
 
 
 def listing(client: Client, scale: int) -> list[bool]:
+    """Full pages, one after the other. Medians of three rounds."""
+    count, verdicts = 1000 // scale, []
+
+    def pages_per_second(one: Client, prefix: str) -> float:
+        def page(_: int) -> None:
+            answer = one.call("GET", "bench", query={"list-type": 2, "prefix": prefix})
+            assert answer.body.count(b"<Key>") == count
+        return 5 / seconds_of(page, range(5))
+    with seaweedfs() as peer:
+        for what, pattern in ("one directory", "flat/{}"), ("a directory each", "deep/{}/data"):
+            for one in client, peer:
+                requests_per_second(one, "PUT", pattern, count)
+            ours, theirs = medians([[pages_per_second(one, pattern.partition("{")[0])
+                                     for one in (client, peer)] for _ in range(3)])
+            print(f"ms for {count} keys in {what}: "
+                  f"LumeoFS {1e3 / ours:.1f}, SeaweedFS {1e3 / theirs:.1f}")
+            verdicts.append(judge("pages against SeaweedFS", ours / theirs, ">=", 1))
+    return verdicts
+
+
+def paging(client: Client, scale: int) -> list[bool]:
     sizes = (1000, 1_000_000 // scale**2)
     for size in sizes:
         (BUCKET / str(size)).mkdir()
@@ -199,13 +225,22 @@ def listing(client: Client, scale: int) -> list[bool]:
 
 def processor_seconds(work: Callable[[], object]) -> float:
     """Of the gateway and the metads."""
-    files = [Path(f"/proc/{pid}/stat") for pid in sh("pidof lumeofs-s3 lumeofs-metad").split()]
+    pids = sh("pidof lumeofs-s3; pidof cluster-master").split()
+    files = [Path(f"/proc/{pid}/stat") for pid in pids]
 
     def used() -> int:
         return sum(int(ticks) for file in files for ticks in file.read_text("ascii").split()[13:15])
     before = used()
     work()
     return (used() - before) / os.sysconf("SC_CLK_TCK")
+
+
+def create_client(port: int, name: str) -> Client:
+    """Through the HTTP API, which is faster than a command for each key."""
+    query = f"name={name}&s3=true&export=/buckets&as=1000:1000"
+    status, key = http_request("POST", "/tokens?" + query, "master-1")
+    assert status == 200, key
+    return Client(port, (key["access_key_id"], key["secret_access_key"]))
 
 
 def costs(client: Client, scale: int) -> list[bool]:
@@ -227,17 +262,19 @@ def costs(client: Client, scale: int) -> list[bool]:
     bulk = processor_seconds(
         lambda: client.call("POST", "bench", f"<Delete>{keys}</Delete>".encode(), {"delete": ""}))
     verdicts.append(judge("DeleteObjects against DeleteObject", bulk / singly, "<", 3))
-    one_key = gets([client] * 3 * count)
-    many = [Client(client.port, create_access_key(f"--name user{i} {KEY_RIGHTS}"))
-            for i in range(count)]
-    gets(many)
-    return [*verdicts, judge(f"a GET among {count} access keys", gets(many * 3) / one_key, "<", 3)]
+    one_key = gets([client] * 2 * count)
+    many = [create_client(client.port, f"user{i}") for i in range(count)]
+    first = gets(many)
+    idle = processor_seconds(lambda: time.sleep(3)) / 3
+    print(f"ms of processor time: {one_key / 2 / count * 1e3:.2f} for a GET with one key, "
+          f"{first / count * 1e3:.0f} for the first one of a key, "
+          f"{idle / count * 1e3:.2f} for each second of an idle session")
+    return [*verdicts, judge(f"a GET among {count} access keys", gets(many * 2) / one_key, "<", 3)]
 
 
 def memory(client: Client, scale: int) -> list[bool]:
     gateway = start_gateway(client.port + 1)
-    clients = [Client(client.port + 1, create_access_key(f"--name user{i} {KEY_RIGHTS}"))
-               for i in range(10)]
+    clients = [create_client(client.port + 1, f"user{i}") for i in range(10)]
     verdicts = []
     for keys in (1, 10):
         seconds_of(lambda i: put_stream(clients[i % keys], f"upload{i}", 16 // scale),
@@ -250,12 +287,13 @@ def memory(client: Client, scale: int) -> list[bool]:
 
 
 def main() -> None:
-    cases = {case.__name__: case for case in (small, large, completion, memory, listing, costs)}
+    cases = {case.__name__: case
+             for case in (small, listing, large, completion, memory, paging, costs)}
     parser = argparse.ArgumentParser(prog="scripts/dev bench s3", description=__doc__)
     parser.add_argument("case", choices=cases)
     parser.add_argument("--quick", action="store_true", help="small sizes, to try the benchmark")
     given = parser.parse_args()
-    if given.case == "small" and not shutil.which("weed"):
+    if given.case in ("small", "listing") and not shutil.which("weed"):
         sys.exit("bench: weed is missing; it is in conda-forge's package seaweedfs")
 
     def measure(lab: Lab) -> None:
