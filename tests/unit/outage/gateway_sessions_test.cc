@@ -62,7 +62,7 @@ TEST_CASE_FIXTURE(GatewayAndMount, "gateway sessions: a fenced one ends, and sav
 
     CHECK(state().session(SessionId{session}).has_value() == !is_gateway);
     CHECK(state().inode(put.attr.ino).has_value() == !is_gateway);
-    CHECK(reports("WRITER_DORMANT") == !is_gateway);
+    CHECK(reports("_DORMANT") == !is_gateway);  // of a writer or of any client
     if (!is_gateway) return;
     const Opened kept = *other.open(part.attr.ino, 0);
     CHECK(*other.read(kept.handle, 0, 2 * kLarge) == synced);
