@@ -239,7 +239,7 @@ def create_client(port: int, name: str) -> Client:
     """Through the HTTP API, which is faster than a command for each key."""
     query = f"name={name}&s3=true&export=/buckets&as=1000:1000"
     status, key = http_request("POST", "/tokens?" + query, "master-1")
-    assert status == 200, key
+    assert status == 201, (status, key.get("error"))
     return Client(port, (key["access_key_id"], key["secret_access_key"]))
 
 
