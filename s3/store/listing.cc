@@ -3,12 +3,14 @@
 // from any start, so a page costs the same in a directory of any size. Small directories come
 // with the page of their parent.
 //
-// The walk uses the bytes of file names. Keys are their Unicode form (common/base/text.h).
+// Keys are the Unicode form of file names (common/base/text.h). KeyOrder covers those that the
+// leader sorts differently.
 #include <sys/stat.h>
 
 #include <algorithm>
 
 #include "common/base/text.h"
+#include "s3/store/key_order.h"
 #include "s3/store/key_path.h"
 #include "s3/store/names.h"
 #include "s3/store/store.h"
@@ -26,11 +28,10 @@ class KeyWalk {
 public:
     KeyWalk(const Connection& fs, const ListRequest& request)
         : fs_(fs),
-          request_{unicode_to_bytes(request.prefix),
-                   unicode_to_bytes(request.delimiter),
-                   unicode_to_bytes(request.after),
+          request_{bytes_to_unicode(unicode_to_bytes(request.prefix)),
+                   request.delimiter,
+                   request.after,
                    request.limit},
-          key_prefix_(bytes_to_unicode(request_.prefix)),
           least_(request_.after + '\0') {}
 
     // `base` is the directory's key with its slash, or "" for the bucket.
@@ -38,29 +39,33 @@ public:
         const bool is_in_range =
             !base.empty() && base.starts_with(request_.prefix) && base >= least_;
         if (is_in_range && is_labelled_object(directory)) add_object(base, directory);
-        bool is_listed_if_empty = is_in_range && !is_labelled_object(directory);
-        std::shared_ptr<client::SortedPage> known = directory.first_page;
         client::SortedRange range{.directory = directory.attr.ino, .label_bytes = kEtagLabelBytes};
-        range.descends = request_.delimiter.empty();
-        range.prefix = request_.prefix.substr(std::min(base.size(), request_.prefix.size()));
-        range.limit = std::clamp(request_.limit - count_, 1U, kFullPageEntries - 1) + 1;
+        range.prefix =
+            unicode_to_bytes(request_.prefix.substr(std::min(base.size(), request_.prefix.size())));
+        const bool is_deep = std::ranges::count(base, '/') > kDepthOfFullPages;
+        uint32_t limit = std::clamp(request_.limit - count_, 1U, kFullPageEntries - 1) + 1;
+        const auto read = [&](const std::string& from, bool is_search) {
+            range.from = from;
+            range.descends = request_.delimiter.empty() && !is_search;
+            range.limit = is_search ? kFullPageEntries : is_deep ? kSmallPageEntries : limit;
+            limit = std::min(2 * limit, kFullPageEntries);
+            return entries(fs_).read_sorted(range);
+        };
+        KeyOrder order(read, is_deep ? kSmallPageEntries : kFullPageEntries);
+        if (directory.first_page) order.add(std::move(*directory.first_page));
         while (!list_.is_truncated && is_wanted(base)) {
-            if (std::ranges::count(base, '/') > kDepthOfFullPages) range.limit = kSmallPageEntries;
-            range.from = std::max(range.from, start_in(base));
-            const Result<client::SortedPage> page =
-                known ? std::move(*known) : entries(fs_).read_sorted(range);
-            known.reset();
-            if (is_gone(page.code())) break;
+            const Result<std::optional<KeyOrder::Entry>> next = order.next(start_in(base));
+            if (is_gone(next.code())) break;
             // A list with silent gaps would make a synchronisation delete the copies.
-            if (page.code() == Errc::acces)
+            if (next.code() == Errc::acces)
                 return Status(Errc::acces, "The directory /" + base + " may not be listed.");
-            LFS_TRY(page);
-            for (const FoundEntry& entry : page->entries) LFS_TRY(visit(base, entry));
-            is_listed_if_empty = is_listed_if_empty && page->entries.empty();
-            if (is_listed_if_empty && !page->next) add_object(base, directory);
-            if (!page->next) break;
-            range.from = *page->next;
-            range.limit = std::min(2 * range.limit, kFullPageEntries);
+            LFS_TRY(next);
+            if (!*next) {
+                if (is_in_range && !is_labelled_object(directory) && !order.has_seen_entries())
+                    add_object(base, directory);
+                break;
+            }
+            LFS_TRY(visit(base + (*next)->key, (*next)->found));
         }
         return {};
     }
@@ -79,14 +84,16 @@ private:
                              slash == std::string::npos ? slash : slash + 1 - base.size());
     }
 
-    Status visit(const std::string& base, const FoundEntry& entry) {
+    Status visit(const std::string& key, const FoundEntry& entry) {
         const bool is_directory = S_ISDIR(entry.attr.mode);
         if (list_.is_truncated || (!is_directory && !S_ISREG(entry.attr.mode))) return {};
-        const std::string key = base + entry.sort_key();
-        if (!is_wanted(key) || key.size() > kKeyBytesMax || is_reserved_name(entry.name)) return {};
+        // The prefix of a name's bytes may end inside a character.
+        if (!key.starts_with(request_.prefix) || !is_wanted(key) || is_reserved_name(entry.name))
+            return {};
+        if (key.size() > kKeyBytesMax && unicode_to_bytes(key).size() > kKeyBytesMax) return {};
         if (const std::string prefix = common_prefix(key, request_); !prefix.empty()) {
             if (prefix >= least_ && takes(prefix)) list_.prefixes.push_back(list_.next);
-            least_ = prefix + std::string(kKeyBytesMax, '\xff');
+            least_ = prefix + '\xff';  // no key has that byte
             return {};
         }
         if (is_directory) return visit_directory(key, entry);
@@ -100,9 +107,7 @@ private:
                 describe_entry(list_.next, entry, Label::decode_start(entry.label)));
     }
 
-    bool takes(const std::string& path) {
-        std::string key = bytes_to_unicode(path);
-        if (!key.starts_with(key_prefix_)) return false;  // the prefix ends inside a character
+    bool takes(std::string key) {
         list_.is_truncated = count_ == request_.limit;
         if (list_.is_truncated) return false;
         ++count_;
@@ -112,7 +117,6 @@ private:
 
     const Connection& fs_;
     const ListRequest request_;
-    const std::string key_prefix_;
     std::string least_;  // smaller keys are skipped
     uint32_t count_ = 0;
     ObjectList list_;
@@ -127,7 +131,7 @@ Result<ObjectList> Store::list(const std::string& bucket, const ListRequest& req
         LFS_TRY(path->locate());
         const FoundEntry* top = path->entry();
         if (top && S_ISDIR(top->attr.mode) && request.limit > 0)
-            LFS_TRY(walk.visit_directory(unicode_to_bytes(base), *top));
+            LFS_TRY(walk.visit_directory(bytes_to_unicode(unicode_to_bytes(base)), *top));
     } else {  // no key starts with a prefix that cannot be a path
         LFS_ASSIGN(const FoundEntry top, bucket_directory(connection_, bucket));
         if (base.empty() && request.limit > 0) LFS_TRY(walk.visit_directory(base, top));
