@@ -35,9 +35,13 @@ struct TreeBuilder {
     void add_text(std::string_view text) {
         open.back().text += text;
         if (text != "\n") return;
+            // Debian 12's Expat lacks the 64-bit successors, and a document is far below 2 GiB.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
         const std::string_view source =
             document.substr(static_cast<size_t>(XML_GetCurrentByteIndex(parser)),
                             static_cast<size_t>(XML_GetCurrentByteCount(parser)));
+#pragma GCC diagnostic pop
         open.back().has_literal_cr |= source.find('\r') != source.npos;
     }
     void end() {
