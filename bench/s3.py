@@ -146,10 +146,11 @@ def seaweedfs() -> Iterator[Client]:
             words = ["weed", "-logdir=.", *command.split(), "-ip=127.0.0.1"]
             stack.callback(subprocess.Popen(words, cwd="weed", env=environment, stdout=log,
                                             stderr=log, start_new_session=True).kill)
-        until(lambda: peer.call("PUT", "bench"), 120)
-        until(lambda: peer.call("PUT", "bench/first", BLOCK))
-        # It answers some of the first parallel requests with 500, while it creates its volumes.
-        until(lambda: requests_per_second(peer, "PUT", "warm/{}", 300))
+        until(lambda: peer.call("GET", ""), 120)
+        peer.call("PUT", "bench")
+        # It answers some of the first requests with 500, while it creates its volumes.
+        until(lambda: requests_per_second(peer, "PUT", "warm/{}", 300), 120)
+        peer.call("PUT", "bench/first", BLOCK)
         sh("for server in 1 2 3; do ls weed/$server/bench_*.dat; done")
         yield peer
 
