@@ -167,7 +167,8 @@ int list_tokens(Call& call) {
     return call.tell("GET /tokens",
                      as_table("ID=id NAME=name ROLE=role STATE=state EXPORT=export ACCESS=access "
                               "IDS=ids NETWORKS=networks OPS/S=max_ops USES=uses_left "
-                              "GENERATION=generation EXPIRES=expires_at ISSUER=issuer"));
+                              "GENERATION=generation EXPIRES=expires_at ISSUER=issuer "
+                              "PUBLIC=public"));
 }
 
 int revoke_token(Call& call) {

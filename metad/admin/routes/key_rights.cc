@@ -76,12 +76,12 @@ Status check_key_options(const Json& given, Role role) {
     } else if (given["manage"].flag() && narrows) {
         why = fmt::format("a manager key has root access to its export: omit {}", narrows);
     } else if (!given["bucket"].is_null() && !given["s3"].flag()) {
-        why = "bucket is for S3 keys only: add s3";
+        why = "--bucket is for S3 keys only: add --s3";
     } else if (given["public"].flag() && given["bucket"].is_null()) {
-        why = "a public key opens one bucket: add bucket";
+        why = "a public key opens one bucket: add --bucket";
     } else if (const char* user = first_given(given, {"root", "as", "uids"});
                user && given["public"].flag()) {
-        why = fmt::format("a public key reads as the user nobody: omit {}", user);
+        why = fmt::format("a public key reads as the user nobody: omit --{}", user);
     }
     return why.empty() ? Status() : Status(Errc::inval, why);
 }

@@ -40,6 +40,29 @@ const wire::CredentialT* public_key_of(Leader& leader, std::string_view bucket) 
     return found;
 }
 
+ApiAnswer unknown_s3_key() {
+    return api_error(404, "unknown_key", "the access key does not exist or is no longer valid");
+}
+
+// A key follows its directory through renames, but an unsigned request names a place: it must not
+// get a bucket that has been moved away from there.
+void answer_if_in_place(Office& at,
+                        const wire::ExportT& place,
+                        const Json& key,
+                        const ApiDone& done) {
+    const ApiRequest find{"GET", "/login/directory", {{"path", place.path}}};
+    const ApiDone compare = [=, root = place.root, view = place.snapshot](const ApiAnswer& found) {
+        if (found.status >= 500) return done(found);
+        const bool is_same = found.is_ok() && found.json["inode"].number() == root &&
+                             found.json["snapshot"].number() == view;
+        done(is_same ? ApiAnswer{200, key} : unknown_s3_key());
+    };
+    if (place.group.value_or(0) == 0) return find_directory(at, find, compare);
+    const Volume* volume = at.leader.cluster->map().find(*place.group);
+    if (!volume) return done(unknown_s3_key());
+    ask_volume(at.here, *volume, find, compare);
+}
+
 }  // namespace
 
 Status check_bucket_key(Leader& leader, const wire::CredentialT& key) {
@@ -67,8 +90,10 @@ void find_s3_key(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const auth::ClusterKeys* const keys, keys_for_gateway(at, request));
     const std::string& asked = request.subject;
     if (asked.starts_with(kPublicPrefix)) {
-        if (const auto* key = public_key_of(at.leader, asked.substr(kPublicPrefix.size())))
-            return done({200, s3_key_json(*keys, *key, keys->current().generation)});
+        if (const auto* key = public_key_of(at.leader, asked.substr(kPublicPrefix.size()))) {
+            const Json answer = s3_key_json(*keys, *key, keys->current().generation);
+            return answer_if_in_place(at, *key->exported, answer, done);
+        }
     }
     const std::string numbers = asked.substr(std::min(asked.size(), kAccessKeyPrefix.size()));
     const uint64_t id = parse_number(numbers.substr(0, numbers.find('G'))).value_or(0);
@@ -78,7 +103,7 @@ void find_s3_key(Office& at, const ApiRequest& request, const ApiDone& done) {
         if (is_valid && asked == access_key_id(id, held.generation))
             return done({200, s3_key_json(*keys, *key, held.generation)});
     }
-    done(api_error(404, "unknown_key", "the access key does not exist or is no longer valid"));
+    done(unknown_s3_key());
 }
 
 // Those that may write, so that a gateway can remove their abandoned uploads.
