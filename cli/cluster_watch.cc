@@ -3,7 +3,7 @@
 
 #include <unistd.h>
 
-#include <chrono>
+// Not <chrono>: it declares std::format, which makes this unit's calls of format() ambiguous.
 #include <condition_variable>
 #include <mutex>
 #include <utility>
