@@ -57,6 +57,10 @@ lumeo_cluster_test(network 20 tests/system/network/run names firewall)
 lumeo_cluster_test(nodes_long 180 LONG system tests/system/nodes/run)
 lumeo_cluster_test(nodes 45 tests/system/nodes/run 30 --short SKIP clean_stop rebalance new_metad_disks)
 lumeo_cluster_test(platform 30 ${PYTEST} tests/system/platform)
+lumeo_cluster_test(release 15 tests/system/release/short)
+lumeo_test(release_long system LONG release SECONDS 1500 COMMAND tests/system/kubernetes/with-programs
+    tests/system/release/run)
+lumeo_test(release_workflows style LONG release COMMAND tests/system/release/workflows)
 lumeo_cluster_test(s3_clients_long 330 LONG system env LUMEO_LONG=1 tests/system/s3/clients)
 lumeo_cluster_test(s3_clients 25 tests/system/s3/clients)
 lumeo_test(s3_current system LONG system SECONDS 120 COMMAND tests/system/s3/with-clients

@@ -29,7 +29,7 @@ ln -s /lib/systemd/system/systemd-journald.service $_
 : > etc/machine-id; : > var/lib/dpkg/triggers/File; echo 127.0.0.1 localhost $NAME > etc/hosts
 echo $NAME > etc/hostname
 echo 'APT::Get::Assume-Yes "true";' > etc/apt/apt.conf.d/yes
-cp $PACKAGES/*.deb root
+[ -z "$PACKAGES" ] || cp $PACKAGES/*.deb root
 ip netns add $NAME && ip link add $NAME type veth peer eth0 netns $NAME
 ip link set $NAME master bridge up
 ip -n $NAME address add $ADDRESS/24 dev eth0
@@ -100,8 +100,8 @@ class Site:
             os.kill(-1, signal.SIGKILL)
         until(lambda: sh("find $CGROUP -depth -type d -delete", **self.variables))
 
-    def host(self, init=SYSTEMD):
-        self.hosts.append(Host(len(self.hosts) + 1, init, self.variables))
+    def host(self, init=SYSTEMD, **variables):
+        self.hosts.append(Host(len(self.hosts) + 1, init, {**self.variables, **variables}))
         self.hosts[-1].boot()
         return self.hosts[-1]
 

@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Signing keys, the check of the tarball's processes, and fresh Debian hosts beside a release."""
+import html
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+TOP = os.path.realpath(os.path.dirname(__file__) + "/../../..")
+BUILD = os.path.realpath(os.environ.get("BUILD", TOP + "/build"))
+sys.path.insert(0, TOP + "/tests/system/firsthour")
+from hosts import SYSTEMD, sh, until  # noqa: E402
+
+PORT = 8000
+URL = f"http://127.0.0.1:{PORT}"
+HOST_SUITE = re.search(r"VERSION_CODENAME=(\w+)", Path("/etc/os-release").read_text("utf-8"))[1]
+PROJECT = re.search(r"lumeofs VERSION (\S+)", Path(TOP, "CMakeLists.txt").read_text("utf-8"))[1]
+GLIBC = r"/(ld-linux[-\w]*|lib(c|m|dl|pthread|resolv|rt))\.so\.\d+$"
+
+
+def with_keyring(command):
+    sh("export GNUPGHOME=$(mktemp -d); trap 'gpgconf --kill all; rm -r $GNUPGHOME' EXIT\n"
+       + command, TOP=TOP)
+
+
+def make_key(path):
+    with_keyring(f"""gpg --batch --passphrase '' --quick-generate-key Test ed25519 sign
+                     gpg --armor --export-secret-keys >{path}""")
+
+
+def add_sample_release(directory, version):
+    """A release with one empty package, `sample`, signed by the file `key`."""
+    with_keyring(f"""
+        gpg --import key; mkdir -p {directory}/download/{version}/trixie; cd $_/..
+        printf '%s\n' 'Package: sample' 'Version: {version}' 'Maintainer: Test' 'Description: -' \
+            "Architecture: $(dpkg --print-architecture)" | install -D /dev/stdin a/DEBIAN/control
+        dpkg-deb --build a trixie; rm -r a
+        sha256sum trixie/* >SHA256SUMS; gpg --armor --detach-sign SHA256SUMS
+        echo {version} >>../versions""")
+
+
+def check_libraries(run, tree):
+    """The running programs of the tarball in `tree` have loaded nothing of the host but glibc."""
+    maps = run(f"""for process in /proc/[0-9]*; do
+                       if [[ $(readlink $process/exe) = {tree}/* ]]; then cat $process/maps; fi
+                   done""")
+    loaded = set(re.findall(r"/\S+\.so[.\d]*$", maps, re.M))
+    foreign = {path for path in loaded if not path.startswith(tree) and not re.search(GLIBC, path)}
+    assert not foreign, foreign
+    for name in ("libfuse3.so", "libmicrohttpd.so", "libsqlite3.so"):
+        assert any(name in path for path in loaded), f"no process has loaded {name}"
+
+
+def make_base(suite, packages):
+    """base-SUITE: a minimal Debian with systemd. Its hosts have no way out, so their Debian mirror
+    is a directory with the packages that `packages` and the manual's tools ask for."""
+    if not os.path.exists(f"base-{suite}"):
+        sh("""rm -rf --one-file-system $BASE.new
+              unshare --mount mmdebstrap --variant=minbase --include=systemd,dbus \
+                  $SUITE $BASE.new $LUMEO_DEBIAN_MIRROR
+              mv $BASE.new $BASE""", SUITE=suite, BASE=f"base-{suite}")
+    if not os.path.exists(f"base-{suite}/usr/share/mirror"):
+        sh("""cd $BASE; cp $PACKAGES/*.deb tmp
+              chroot . sh -c 'apt-get update && apt-get install -y --download-only \
+                  --no-install-recommends /tmp/*.deb curl ca-certificates gpgv podman crun'
+              mkdir -p mirror; mv var/cache/apt/archives/*.deb mirror; rm -f mirror/*lumeofs*
+              (cd mirror; dpkg-scanpackages . >Packages)
+              rm -rf tmp/*.deb var/lib/apt/lists/*_* var/cache/apt/*.bin
+              echo 'deb [trusted=yes] copy:/usr/share/mirror ./' >etc/apt/sources.list
+              mv mirror usr/share""", BASE=f"base-{suite}", PACKAGES=os.path.abspath(packages))
+
+
+def fresh_host(site, bases, suite, init=SYSTEMD):
+    """The host finds the directory `www` at URL, on its own loopback."""
+    host = site.host(init, BASE=f"{bases}/base-{suite}")
+    inside = ["nsenter", f"--net=/run/netns/{host.name}"]
+    subprocess.Popen([*inside, sys.executable, "-m", "http.server", "-b", "127.0.0.1", "-d", "www",
+                      str(PORT)], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    until(lambda: sh(f"curl -fsSI --noproxy '*' {URL}/", within=inside))
+    return host
+
+
+def commands(page, heading):
+    """The blocks of commands below a heading of the published site."""
+    text = Path("www", page).read_text("utf-8")
+    section = re.search(rf'(?s)<h\d id="{heading}">(.*?)(<h\d|\Z)', text)[1]
+    return [html.unescape(block)
+            for block in re.findall(r"(?s)<pre[^>]*><code[^>]*>(.*?)</code>", section)]
