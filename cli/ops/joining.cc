@@ -278,7 +278,10 @@ Result<Enrolment> enrol_with(const Invitation& invitation, const Json& node) {
 
 Status check_absent(const std::string& file) {
     if (access(file.c_str(), F_OK) != 0) return ok_status();
-    return wrong_setup(file + " already exists. To replace it, move it away first");
+    return wrong_setup(
+        file +
+        " already exists, so this host was set up before: see `lumeofs status`. To replace it, "
+        "move it away first, and keep it as long as its cluster has data");
 }
 
 Result<std::string> address_of(Call& call, const std::string& peer) {
