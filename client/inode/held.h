@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Held: all that is known of a file under its lease, and our changes of it that are not bytes.
-//
+// Held is large on purpose: all of it must end together, with the lease.
 // It is made when the leader grants the lease and destroyed when the lease goes [8 grant outlives
 // its lease]. Answers that come later find nothing to change. Pure; guarded by its inode.
 #pragma once

@@ -56,6 +56,12 @@ void infer_reservation(Tables& t, InodeRow& row, uint32_t index, uint32_t blocks
     row.reserved_end = std::max(row.reserved_end, end);
 }
 
+void count_change(Tables& t, const wire::CommitWriteT& op, InodeRow& row) {
+    if (op.mtime == 0 && op.size <= row.size && op.written.empty()) return;
+    count_data_change(t, row);
+    if (op.appends && !row.is_inline && t.format().has(Feature::append_counts)) ++row.appends;
+}
+
 }  // namespace
 
 static Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
@@ -74,9 +80,7 @@ static Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
         if (by_client->since() < chunk.went_on.value) return reply_error(Errc::io, row);
     }
 
-    const bool has_data = op.mtime != 0 || op.size > row.size || !op.written.empty();
-    if (has_data && op.appends && !row.is_inline && ctx.t.format().has(Feature::append_counts))
-        ++row.appends;
+    count_change(ctx.t, op, row);
     if (op.moved_out && row.is_inline) {
         set_inline(ctx.t, row, ctx.t.inline_data.load(row.ino).size(), View());
         row.is_inline = false;
@@ -91,7 +95,6 @@ static Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
         set_blocks(ctx.t, row, chunk.index, chunk.id, std::min<uint32_t>(said, kBlocksPerChunk));
         infer_reservation(ctx.t, row, chunk.index, said);
     }
-    if (has_data) count_data_change(ctx.t, row);
     set_size(ctx.t, row, std::max(row.size, op.size));
     if (op.cut && mine != nullptr && !row.is_inline) {
         cut_data(ctx, row, row.size);

@@ -169,7 +169,7 @@ TEST_CASE("a chunkd reports again if the leader fails before it has answered a h
         return site.cluster.leading()
             .service()
             .leader()
-            ->nodes.at(NodeId{Cluster::chunkd_id(0)})
+            ->chunkds.nodes.at(NodeId{Cluster::chunkd_id(0)})
             .holdings_reported;
     };
     site.cluster.kill_chunkd(0);
