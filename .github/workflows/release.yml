@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# docs/RELEASING.md lists the variables and the secret. This workflow publishes nothing.
+# docs/design/RELEASING.md lists the variables and the secret. This workflow publishes nothing.
 name: Release
 on:
   push:

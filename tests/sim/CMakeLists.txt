@@ -56,7 +56,7 @@ lumeo_test(sim_restarts_mixed_long sim LONG simulator SECONDS 150
 lumeo_seeds(volumes 1 40 volumes)
 
 # lumeo_commit_seeds(NAME TESTS FAULTS): TESTS times three seeds that are new with each commit.
-# Use only options that have passed thousands of seeds (docs/TESTING.md): a failure blocks a commit.
+# Use only options that have passed thousands of seeds (docs/design/TESTING.md): a failure blocks a commit.
 function(lumeo_commit_seeds name tests faults)
     foreach(number RANGE 1 ${tests})
         lumeo_test(sim_commit_${name}_${number} sim SECONDS 15 COMMAND tests/sim/commit-seeds

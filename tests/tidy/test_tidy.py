@@ -198,7 +198,8 @@ class TidyTest(unittest.TestCase):
 
     def test_hazards(self):
         path = "metad/raft/x.cc"
-        tree = {"docs/HAZARDS.md": "| 7 | torn log | story | cure |\n| 8 | late | story | cure |\n"}
+        tree = {"docs/design/HAZARDS.md":
+                "| 7 | torn log | story | cure |\n| 8 | late | story | cure |\n"}
         fine = "// cures it [7 torn\n// log]; a[9], [0, 9) and [0] are none\n// later [7]\n"
         self.silent({**tree, path: SOURCE + fine})
         self.fires({**tree, path: SOURCE + "\n// cures it [7 torn log, 9]\n"}, path, 4, "is called")

@@ -8,7 +8,8 @@ from links import FENCED, pages
 
 GENERATED = " by tests/system/docs/run --write. -->\n"
 COMMON_OPTIONS = ("-h,--help", "--metads LIST", "--dir DIR", "--key FILE", "--json")
-USER_PAGE = re.compile(r"README.md|SECURITY.md|docs/(?!UPGRADE|MIGRATION|HAZARDS)[\w-]+.md")
+USER_PAGE = re.compile(r"README.md|SECURITY.md|docs/(?!UPGRADE|MIGRATION)[\w-]+.md"
+                       r"|docs/design/(ARCHITECTURE|RELEASING|STYLE|TESTING).md")
 PAST = re.compile(r"\b(?:[Ff]ormat \d+|0\.[12]\.0|3cbf8ef|dbbb53f)\b")
 
 
