@@ -48,7 +48,7 @@ void ChangeReader::read() {
     wire::QueryT query;
     query.session = meta_.session();
     query.caller = client::to_wire(client::Caller());
-    query.op.Set(std::move(request));
+    query.op.Set(request);
     const auto answered = [this](const RpcReply& reply) {
         client::MetaAnswer answer = client::to_answer(reply);
         if (!answer.status.is_ok()) return read_later(answer.status);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The writing side of the change log (docs/CHANGES.md; the invariants C1 to C5 are in
-// HAZARDS.md). After each operation, its EditNotes become records in the same transaction.
+// The writing side of the change log (docs/CHANGES.md; C1 to C5 in docs/design/HAZARDS.md).
+// After each operation, its EditNotes become records in the same transaction.
 // An operation that fails has changed no row, and a repeated request is not carried out, so neither
 // adds a record. Nothing here can fail or refuse a change: a gap stands for what it cannot record.
 // single-thread: the metad loop.

@@ -12,7 +12,7 @@
 // in, which is an ordinary change of the membership: all that Raft proves of servers with a disk
 // that remembers holds.
 //
-// References "Raft n.m" are to sections of Ongaro's dissertation; I1, I2 to HAZARDS.md: I1:
+// "Raft n.m" is a section of Ongaro's dissertation; I1, I2 are in docs/design/HAZARDS.md: I1:
 // term, vote and entries are durable before a message that relies on them leaves. I2: at most one
 // leader per term. Immutable values; thread-compatible.
 #pragma once

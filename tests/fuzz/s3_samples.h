@@ -37,8 +37,8 @@ inline std::vector<std::string> parser_samples() {
         kChunkedHead,
         "GET /b/k?AWSAccessKeyId=a&Expires=1369353601&Signature=s&tagging&content-type=a",
         "PUT /b/k\nx-amz-tagging:a=b\ncontent-length:0\ncontent-md5:1B2M2Y8AsgTpgAmY7PhCfg==",
-        "OPTIONS /b/k\norigin:https://a.app.test\naccess-control-request-method:PUT\n"
-        "access-control-request-headers:content-type",
+        ("OPTIONS /b/k\norigin:https://a.app.test\naccess-control-request-method:PUT\n"
+         "access-control-request-headers:content-type"),
         "https://*.app.test:443/",
         kPolicy,
         form_part("name=key", "u/${filename}") + form_part("name=Content-Type", "a/b") +

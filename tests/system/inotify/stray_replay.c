@@ -14,6 +14,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#ifndef MARKS
+#define MARKS "marks"
+#endif
+
 static _Atomic int is_holding;
 
 static int exists(const char* mark) { return access(mark, F_OK) == 0; }

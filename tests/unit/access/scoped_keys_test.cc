@@ -78,6 +78,12 @@ TEST_CASE_FIXTURE(Managed, "scoped keys: a manager sees and changes only its sub
     }
     CHECK(column_of(ask("GET", "/snapshots", {{"path", "/"}, {"inherited", true}}), "id") == "");
 
+    REQUIRE(c.order({"PUT", "/changes/keep", {{"keep", "1h"}}}).is_ok());
+    CHECK(ask("PUT", "/changes/keep", {{"keep", "0"}}).status == 403);
+    CHECK(ask("GET", "/changes/cursor").is_ok());
+    CHECK(ask("GET", "/changes", {{"path", "/data"}}).is_ok());
+    CHECK(ask("GET", "/changes", {{"path", "/../other"}}).status == 400);
+
     Intruder plain(c, owner_key);
     size_t further = 0;
     for (const Json& route : c.order({"GET", "/routes"}).json["items"].items()) {
@@ -88,7 +94,7 @@ TEST_CASE_FIXTURE(Managed, "scoped keys: a manager sees and changes only its sub
             ask(method, path).status != 403)
             ++further;
     }
-    CHECK(further == 21);  // a new one must be confined, and tested here
+    CHECK(further == 23);  // a new one must be confined, and tested here
 
     const Json rule = {{"network", "10.0.0.0/8"}, {"ro", true}, {"anyway", true}};
     REQUIRE(c.order({"PUT", "/exports", rule}).is_ok());

@@ -86,6 +86,7 @@ TEST_CASE("outside a mount, only commands that leave the cluster unchanged take 
     }
     CHECK(accepting == std::set<std::string>{"backup extract",
                                              "cat",
+                                             "changes list",
                                              "client locks",
                                              "dirstat",
                                              "download",
