@@ -4,7 +4,6 @@ import errno
 import itertools
 import os
 import shutil
-import subprocess
 import threading
 import time
 from collections import Counter, deque
@@ -38,10 +37,10 @@ class Load:
     WEIGHTS = {"create": 10, "put": 10, "save": 6, "replace_object": 5, "multipart_upload": 1,
                "append": 8, "overwrite": 8, "transactions": 3, "truncate": 3, "rename": 4,
                "unpack": 2, "restore": 2, "exceed_quota": 1, "read_as_stranger": 1,
-               "read": 30, "list_bucket": 1}
+               "read": 30, "list_bucket": 1, "compare_with_log": 6}
 
-    def __init__(self, user, own_machine):
-        self.user, self.own_machine, self.dice = user, own_machine, user.dice
+    def __init__(self, user, own_machine, log):
+        self.user, self.own_machine, self.log, self.dice = user, own_machine, log, user.dice
         self.numbers, self.deleted = itertools.count(), deque(maxlen=20)
         self.operations = self.shuffled_rounds()
 
@@ -56,9 +55,9 @@ class Load:
         while True:
             try:
                 self.step(rushing.is_set())
-                if (failed_at := user.site.failed_at) != audited:
+                if (faults := user.site.faults) != audited:
                     user.verify_tree(user.site.pick(self.dice))
-                    audited = failed_at
+                    audited = faults
             except Interrupted:
                 user.settle()
             rushing.wait(self.dice.uniform(0, 2) * self.SLOWDOWN / rate)
@@ -77,7 +76,7 @@ class Load:
             operation = "create"
         else:
             operation = next(self.operations)
-        with machine.in_use(), acting_as(user.uid):
+        with machine.in_use(changes=True), acting_as(user.uid):
             if getattr(self, operation)(machine) is not False:
                 user.counts[operation] += 1
         # The other changes stay unread for now: a reader would make their host flush them.
@@ -217,12 +216,8 @@ class Load:
         if not self.deleted:
             return False
         name, content, expiry = self.deleted.popleft()
-        # The user may lack access to the directories above the programs.
-        with self.user.changing({name: content}), acting_as(0):
-            done = subprocess.run(
-                ["./lumeofs", "trash", "restore", "--mine", self.path(machine, name)],
-                cwd=self.user.site.bin, user=self.user.uid, group=self.user.uid, extra_groups=[],
-                env={}, capture_output=True, text=True)
+        with self.user.changing({name: content}):
+            done = self.user.run("trash", "restore", "--mine", self.path(machine, name))
             if done.returncode != 0 and time.monotonic() > expiry:
                 raise Interrupted
             assert done.returncode == 0, f"restore of {name}: {done.stderr}"
@@ -244,11 +239,15 @@ class Load:
     def list_bucket(self, machine):
         self.user.verify_bucket_listing(machine)
 
+    def compare_with_log(self, _machine):
+        self.log.compare(self.user)
+
 
 class Archive(Load):
     """A few large files, which rest long enough to be erasure-coded."""
     FILES, SLOWDOWN = 6, 12
-    WEIGHTS = {"create": 1, "put": 1, "multipart_upload": 1, "overwrite": 1, "read": 4}
+    WEIGHTS = {"create": 1, "put": 1, "multipart_upload": 1, "overwrite": 1, "read": 3,
+               "compare_with_log": 1}
 
     def steps(self, rate, _rushing):
         """It never rushes, because its trash would dominate the samples of space."""

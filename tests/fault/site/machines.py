@@ -13,12 +13,13 @@ from pathlib import Path
 import gateways
 from bench.rig.network import CLONE_NEWNET, Namespace
 from bench.rig.sandbox import LIBC, checked, opened
-from lab import BUILD, ELECTION, METAD_NOT_READY, TOP, sh, until, wait_for_leader
+from lab import BUILD, TOP, sh, until, wait_for_leader
 
 Host = runpy.run_path(f"{TOP}/tests/fault/hosts")["Host"]
 
 PATIENCE_SECONDS = 300
 FENCED_SECONDS = 35  # after these, no request of a silent client can take effect
+LOG_SECONDS = 300  # the retention of the change log
 DISK_MIB, S3_PORT = 2048, 9400
 # Caches and logs are small, so that they fill early.
 METAD_SETTINGS = {"raft_log_max_size": "1MiB", "database_cache_size": "2MiB"}
@@ -26,14 +27,16 @@ CHUNKD_SETTINGS = {"wal_max_size": "64MiB", "read_cache_size": "2MiB", "gc_keep_
 MOUNT_OPTIONS = "allow_other,cache_mb=16,read_ahead_mb=8,dirty_mb=16,metadata_cache_mb=2"
 ALLOCATOR_SETTINGS = {"TCMALLOC_MAX_TOTAL_THREAD_CACHE_BYTES": str(4 << 20)}
 UNSYNCED = b"not synced"
+WATCHER_KEY, BACKUPS = "watcher", "/var/backups/lumeofs"
 
 
 class Interrupted(Exception):
-    """A power failure has ended an operation, which may or may not have taken effect."""
+    """A fault has ended an operation, which may or may not have taken effect."""
 
 
 def query(command):
-    return json.loads(sh(f"lumeofs {command} --json", retry_on=ELECTION))
+    """It changes nothing, so it is repeated through an election."""
+    return until(lambda: json.loads(sh(f"lumeofs {command} --json")))
 
 
 class Part(Host):
@@ -57,6 +60,34 @@ class Part(Host):
         return [*map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split()), pid]
 
 
+class Mount(Part):
+    def __init__(self, site, role, number, export, options):
+        super().__init__(site, role, number)
+        self.export, self.options, self.point = export, options, Path(site.dir, self.name)
+        self.point.mkdir()
+
+    def start(self):
+        self.launch("lumeofs-fuse", f"{self.place.metads}:{self.export}", self.point, "-f", "-o",
+                    f"{MOUNT_OPTIONS},{self.options}")
+        until(self.point.is_mount, PATIENCE_SECONDS)
+        self.client, _ = self.pids()
+
+    def await_new_client(self):
+        until(lambda: len(pids := self.pids()) == 2 and self.client not in pids, PATIENCE_SECONDS)
+        os.statvfs(self.point)
+        self.client, _ = self.pids()
+
+    def reap_client(self):
+        """This process inherits it, and the next mount would take its zombie for running."""
+        with suppress(ChildProcessError):
+            os.waitpid(self.client, os.WNOHANG)
+        return not os.path.exists(f"/proc/{self.client}")
+
+    def remove_remains(self):
+        until(self.reap_client)
+        sh(f"umount --internal-only --no-canonicalize --lazy {self.point}")
+
+
 class HttpsClient(gateways.Client):
     """Runs on its gateway's host, so that its connections end with that host."""
 
@@ -78,16 +109,19 @@ class HttpsClient(gateways.Client):
 class Machine:
     def __init__(self, site, number):
         self.site, self.number, self.name = site, number, f"host{number}"
-        self.metad, self.chunkd, self.hard_disk, self.mount, self.gateway = (
-            Part(site, role, number) for role in ("metad", "chunkd", "hdd", "mount", "s3-"))
+        self.metad, self.chunkd, self.hard_disk, self.gateway = (
+            Part(site, role, number) for role in ("metad", "chunkd", "hdd", "s3-"))
+        self.etc = f"/etc/lumeofs/{self.name}"
+        # On one host, replayed events meet the load and the kills.
+        self.mount = Mount(site, "mount", number, "/",
+                           f"key_file={self.etc}/mount.key" + ",inotify" * (number == 1))
+        self.mounts, self.root = [self.mount], self.mount.point / "users"
         self.gateway.port = S3_PORT
         self.processes = [self.metad, self.chunkd, self.mount, self.gateway]
         self.disks = [self.metad, self.chunkd, self.hard_disk]
-        self.etc, self.mount_point = f"/etc/lumeofs/{self.name}", Path(site.dir, f"mnt{number}")
-        self.root = self.mount_point / "users"
         self.is_up, self.failures = False, 0
-        sh(f"""mkdir {self.mount_point}; touch /run/{self.name}
-               unshare --uts=/run/{self.name} hostname {self.name}""")
+        self.kill_phase = 0  # odd from the kill of the client until its successor serves
+        sh(f"touch /run/{self.name}; unshare --uts=/run/{self.name} hostname {self.name}")
         for disk in self.disks:
             disk.make_disk(DISK_MIB)
 
@@ -108,27 +142,37 @@ class Machine:
                               data_dir=[self.chunkd.data, self.hard_disk.data], **CHUNKD_SETTINGS)
 
     def start_clients(self):
-        self.mount.launch("lumeofs-fuse", self.site.metads, self.mount_point, "-f", "-o",
-                          f"{MOUNT_OPTIONS},key_file={self.etc}/mount.key")
         gateway = self.gateway.launch(
             "lumeofs-s3", "--metads", self.site.metads, "--key", f"{self.etc}/gateway.key",
             "--certificate", "/etc/lumeofs/s3.pem")
-        until(lambda: self.mount_point.is_mount() and self.gateway.listens(gateway),
-              PATIENCE_SECONDS)
-        self.is_up, self.mount_pids = True, self.mount.pids()
+        for mount in self.mounts:
+            mount.start()
+        until(lambda: self.gateway.listens(gateway), PATIENCE_SECONDS)
+        self.is_up = True
 
-    def reap_client(self):
-        """This process inherits it, and the next mount would take its zombie for running."""
-        with suppress(ChildProcessError):
-            os.waitpid(self.mount_pids[0], os.WNOHANG)
-        return not os.path.exists(f"/proc/{self.mount_pids[0]}")
+    def add_watching_mount(self):
+        """Its key may write, so that a replay which reached the cluster would take effect."""
+        key = f"{self.etc}/watcher.key"
+        sh(f"umask 077; lumeofs token create --name {WATCHER_KEY} --root >{key}")
+        mount = Mount(self.site, "watcher", self.number, "/users", f"key_file={key},inotify")
+        mount.start()
+        self.mounts.append(mount)
+        self.processes.append(mount)
+        return mount
+
+    def kill_client(self):
+        self.kill_phase += 1
+        os.kill(self.mount.client, signal.SIGKILL)
+        self.mount.await_new_client()
+        self.kill_phase += 1
+        self.site.faults += 1
 
     def remove_remains(self):
         for part in self.processes:
             part.end()
-        until(self.reap_client)
-        sh(f"""umount --internal-only --no-canonicalize --lazy {self.mount_point}
-               ip link delete {self.metad.name}; ip netns delete {self.name}""")
+        for mount in self.mounts:
+            mount.remove_remains()
+        sh(f"ip link delete {self.metad.name}; ip netns delete {self.name}")
         for disk in self.disks:
             disk.unplug()
 
@@ -144,10 +188,11 @@ class Machine:
         self.chunkd.start()
 
     @contextmanager
-    def in_use(self):
+    def in_use(self, changes=False):
         """Excuses an error only if this host has lost power, or if its gateway has given up
-        waiting for another one that has. Wrong data is never excused."""
-        failures, began = self.failures, time.monotonic()
+        waiting for another one that has. A kill of its client excuses the EIO of a change.
+        Wrong data is never excused."""
+        failures, kill_phase, began = self.failures, self.kill_phase, time.monotonic()
         if not self.is_up:
             raise Interrupted
         try:
@@ -155,7 +200,9 @@ class Machine:
         except (OSError, http.client.HTTPException, AssertionError) as error:
             timed_out = ("ServiceUnavailable" in str(error)
                          or isinstance(error, http.client.IncompleteRead))
-            if self.failures != failures or (
+            was_killed = (changes and (kill_phase % 2 or self.kill_phase != kill_phase)
+                          and "Input/output error" in str(error))
+            if was_killed or self.failures != failures or (
                     timed_out and began < self.site.failed_at + FENCED_SECONDS):
                 raise Interrupted from error
             raise
@@ -164,13 +211,14 @@ class Machine:
 class Site:
     def __init__(self):
         self.dir, self.bin, self.tag, self.failed_at = os.getcwd(), f"{BUILD}/bin", "", 0
-        self.dead_sessions = set()
+        self.dead_sessions, self.faults = set(), 0
         os.environ.update(ALLOCATOR_SETTINGS)
         sh("""chmod 755 .; mount -t tmpfs run /run; ip netns attach switch 1
               ip link add bridge address 02:00:00:00:00:fe type bridge
               ip address add 10.77.0.254/24 dev bridge; ip link set bridge up
               lumeofs init --address 10.77.0.1 --data unused""")
         self.machines = [Machine(self, number) for number in (1, 2, 3)]
+        *self.victims, self.survivor = self.machines
         peers = [{"node_id": one.number, "address": one.metad.address} for one in self.machines]
         self.metads = os.environ["LUMEOFS_METADS"] = ",".join(peer["address"] for peer in peers)
         for one in self.machines:
@@ -183,11 +231,21 @@ class Site:
             one.chunkd.start()
         self.wait_until_stable()
         sh("umask 077; lumeofs certificate --print --names s3.test >/etc/lumeofs/s3.pem")
+        sh(f"lumeofs changes keep {LOG_SECONDS}s")
         self.tls = ssl.create_default_context(cafile="/etc/lumeofs/https-ca.crt")
         for one in self.machines:
             for disk, name in (one.chunkd, "ssd"), (one.hard_disk, "hdd"):
-                sh(f"lumeofs disk class {one.chunkd.node} {disk.data} {name}", retry_on=ELECTION)
+                sh(f"lumeofs disk class {one.chunkd.node} {disk.data} {name}")
             one.start_clients()
+        until(self.classes_are_known)
+        # As `lumeofs init` does on a real host.
+        sh(f"""lumeofs config set trash_days 1; mkdir {BACKUPS}
+               lumeofs backup schedule --to {BACKUPS} --keep 7d""")
+
+    @staticmethod
+    def classes_are_known():
+        return all({disk["class"] for disk in node["disks"]} == {"ssd", "hdd"}
+                   for node in query("nodes")["items"] if "used_bytes" in node)
 
     def pick(self, dice, preferred=None, avoided=None):
         running = [one for one in self.machines if one.is_up and one is not avoided]
@@ -196,7 +254,7 @@ class Site:
     def cut_power(self, victims):
         """The processes freeze and the links go first, so that others see no error or reset."""
         self.check_processes()
-        self.failed_at = time.monotonic()
+        self.failed_at, self.faults = time.monotonic(), self.faults + 1
         pids = [pid for one in victims for part in one.processes for pid in part.pids()]
         for pid in pids:
             os.kill(pid, signal.SIGSTOP)
@@ -240,8 +298,9 @@ class Site:
         for one in self.machines:
             for part in one.processes if one.is_up else []:
                 assert part.pid(), f"{part.name} has exited:\n" + sh(f"tail {part.log}")
-            assert not one.is_up or one.mount.pids() == one.mount_pids, (
-                f"the client of {one.name} has crashed:\n" + sh(f"tail {one.mount.log}"))
+            for mount in one.mounts if one.is_up else []:
+                assert mount.pids()[:-1] == [mount.client], (
+                    f"the client of {mount.name} has crashed:\n" + sh(f"tail {mount.log}"))
 
     @staticmethod
     def status():
@@ -253,4 +312,4 @@ class Site:
 
     def make_leader(self, machine):
         if self.status()["raft"]["leader"] != machine.number:
-            sh(f"lumeofs raft transfer master-{machine.number}", retry_on=METAD_NOT_READY)
+            sh(f"lumeofs raft transfer master-{machine.number}")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Samples memory, space and the placement of data, and judges their growth."""
+import json
 import os
 import random
 import shutil
@@ -12,6 +13,7 @@ from bench.rig.payload import MIB
 from bench.rig.soak.growth import excess_growth
 from bench.rig.soak.run import MEMORY_TOLERANCE, SPACE_TOLERANCE
 from bench.rig.soak.usage import allocated_bytes, resident_bytes
+from lab import sh, until
 from machines import query
 
 # These grow in steps of 64 MiB, and may take one: a disk from 264 MiB on, the log to a spare file.
@@ -30,8 +32,16 @@ def processor_seconds():
 
 
 def places_of(user, name):
+    """None if the file does not exist."""
+    def ask():
+        answer = json.loads(sh(f"lumeofs file info /users/{user.name}/{name} --json", status=None))
+        assert "chunks" in answer or answer["error"]["code"] == "not_found", answer
+        return answer
+
+    if "error" in (answer := until(ask)):
+        return None
     places = set()
-    for chunk in query(f"file info /users/{user.name}/{name}")["chunks"]:
+    for chunk in answer["chunks"]:
         for replica in chunk["replicas"]:
             kind = "shards" if replica["role"] in ("data", "parity") else "replicas"
             places.add(f"{kind} on {replica['class']}")
@@ -64,11 +74,9 @@ class Resources:
 
     def _sample_placement(self, user):
         for name in self.dice.sample(list(model := user.model), min(len(model), 1)):
-            try:
-                self.counts.update(f"files seen with {place}" for place in places_of(user, name))
-            except AssertionError:
-                if not user.pending and user.model is model:  # else it may just have been removed
-                    raise
+            if (places := places_of(user, name)) is None:  # it may just have been removed
+                assert user.pending or user.model is not model, f"{user.name}/{name} is missing"
+            self.counts.update(f"files seen with {place}" for place in places or ())
 
     def print_means(self, elapsed):
         samples, is_first = self.samples[self.printed:], not self.printed

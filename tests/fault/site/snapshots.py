@@ -3,7 +3,9 @@
 
 A snapshot was taken after the last listing without it began, and before the first one with it
 ended. Each user's tree must have a state from that time, and must keep it.
+The locks outlast the schedule's count, so they decide when a snapshot expires.
 """
+import errno
 import os
 import random
 import time
@@ -11,12 +13,13 @@ import zlib
 from collections import Counter
 from contextlib import suppress
 
-from lab import ELECTION, sh
-from machines import Interrupted
+from lab import sh
+from load import expect_refusal
+from machines import PATIENCE_SECONDS, Interrupted
 from states import Mismatch, expect, read_tree
 from users import AUDITOR, acting_as
 
-EVERY_SECONDS, KEPT = 60, 3
+EVERY_SECONDS, KEPT, LOCK_SECONDS = 60, 2, 200
 
 
 class Snapshots:
@@ -26,15 +29,17 @@ class Snapshots:
         self.listed_at = time.monotonic()
         self.changes = {}  # by snapshot and user: those that it may show
         self.checksums = {}  # by snapshot and user: of each file at the first reading
-        sh(f"lumeofs snapshot schedule /users --every {EVERY_SECONDS}s --keep {KEPT}",
-           retry_on=ELECTION)
+        self.lock_ends = {}  # by snapshot: the earliest and the latest time
+        sh(f"lumeofs snapshot schedule /users --every {EVERY_SECONDS}s --keep {KEPT} "
+           f"--lock {LOCK_SECONDS}s")
 
     def steps(self):
         while True:
             with suppress(Interrupted):
                 self.update_list()
                 if new := sorted(self.changes.keys() - self.checksums.keys()):
-                    for name in [*new, *sorted(self.checksums)[1 - KEPT:][:1]]:
+                    self.verify_locks()
+                    for name in [*new, *sorted(self.checksums)[:1]]:
                         self.verify_unless_expired(name)
             yield 0.5
 
@@ -47,13 +52,27 @@ class Snapshots:
                 del user.history[0]
         for name in names - self.changes.keys():
             self.changes[name] = {user: list(user.history) for user in self.users}
+            self.lock_ends[name] = self.listed_at + LOCK_SECONDS, time.monotonic() + LOCK_SECONDS
+        for name in sorted(names)[:-KEPT]:
+            if began > self.lock_ends[name][1] + PATIENCE_SECONDS:
+                raise Mismatch(f"the snapshot {name} has not expired")
         for name in self.changes.keys() - names:
-            if sum(other > name for other in names) < KEPT:
+            if (sum(other > name for other in names) < KEPT
+                    or time.monotonic() < self.lock_ends[name][0]):
                 raise Mismatch(f"the snapshot {name} is missing; there are {sorted(names)}")
-            del self.changes[name]
+            del self.changes[name], self.lock_ends[name]
             self.checksums.pop(name, None)
             self.counts["snapshots expired"] += 1
         self.listed_at = began
+
+    def verify_locks(self):
+        """Of those that will still be locked after a wait for a failed host."""
+        for name, (earliest, _) in self.lock_ends.items():
+            if time.monotonic() + LOCK_SECONDS / 2 < earliest:
+                path = self.site.survivor.root / ".snap" / name
+                expect_refusal(errno.EPERM, os.rmdir, path)
+                expect_refusal(errno.EPERM, os.rename, path, path.with_name("renamed"))
+                self.counts["snapshot locks verified"] += 1
 
     def verify_unless_expired(self, name):
         try:

@@ -2,19 +2,25 @@
 """A user's directory, which is also a bucket: its model, its history and its verification."""
 import os
 import random
+import subprocess
 import time
 from collections import Counter
 from contextlib import contextmanager, suppress
 
-from bench.rig.sandbox import LIBC
+from bench.rig.sandbox import LIBC, opened
 from bench.rig.soak.content import size_of
 from gateways import create_access_key
-from lab import ELECTION, sh
+from lab import sh
 from machines import HttpsClient, Interrupted
 from states import UNPACKING, Change, data_of, differences, expect, read_tree
 
 AUDITOR = 2000  # can read the users' files only through their default ACLs
-QUOTA_BYTES = 1 << 30
+QUOTA_BYTES = 1 << 30  # the default of users
+
+
+def set_default_quotas():
+    sh(f"""lumeofs quota set --default-user --bytes {QUOTA_BYTES} --inodes 5000
+           lumeofs quota set --default-group --bytes {4 * QUOTA_BYTES} --inodes 10000""")
 
 
 @contextmanager
@@ -43,10 +49,8 @@ class User:
         self.commit({})
         home = self.home(site.machines[0])
         sh(f"""install -d -o {uid} -g {uid} {home}
-               setfacl -dm u::rwx,u:{AUDITOR}:rx,g::-,o::- {home}""")
-        sh(f"""lumeofs quota set --user {uid} --bytes {QUOTA_BYTES} --inodes 5000
-               lumeofs policy set /users/{name} {policy}""",
-           retry_on=ELECTION + "|existing classes")
+               setfacl -dm u::rwx,u:{AUDITOR}:rx,g::-,o::- {home}
+               lumeofs sync {home}; lumeofs policy set /users/{name} {policy}""")
         self.key = create_access_key(f"--name {name} --export /users --as {uid}:{uid}")
 
     def home(self, machine):
@@ -54,6 +58,13 @@ class User:
 
     def s3(self, machine):
         return HttpsClient(machine, self.key)
+
+    def run(self, *arguments):
+        """A `lumeofs` command. The user may lack access to the directories above the programs."""
+        with acting_as(0):
+            return subprocess.run(["./lumeofs", *arguments], cwd=self.site.bin, user=self.uid,
+                                  group=self.uid, extra_groups=[], env={}, capture_output=True,
+                                  text=True)
 
     def commit(self, model):
         self.model, self.pending = model, None
@@ -105,15 +116,32 @@ class User:
                {name: f"has the size {found.get(name)} instead of {sizes.get(name)}"
                 for name, _ in found.items() ^ sizes.items()})
 
+    def accept_loss(self, machine, change):
+        """A killed client fences the authors of the changes that it has lost. It also fails the
+        next fsync of this thread and of each file concerned, but only once."""
+        with machine.in_use(changes=True):
+            done = self.run("sync", "--accept-loss", self.home(machine))
+            assert done.returncode == 0, done.stderr
+            self.counts["losses accepted"] += "accepted" in done.stdout
+            changed = change.before.items() ^ change.after.items()
+            for name in {".", *(path.split("/")[0] for path, _ in changed)}:
+                with suppress(FileNotFoundError), opened(self.home(machine) / name) as descriptor:
+                    with suppress(OSError):
+                        os.fsync(descriptor)
+                    os.fsync(descriptor)
+
     def settle(self):
         """Verifies the outcome of an interrupted change, and removes its partial results."""
         while change := self.pending:
             self.site.wait_until_fenced()
             machine = self.site.pick(self.dice)
             with suppress(Interrupted):
+                for one in self.site.machines:
+                    if one.is_up and one.kill_phase:
+                        self.accept_loss(one, change)
                 reading = self.read_all(machine)
                 expect(f"{self.name} after an interruption", change.violations(reading))
-                with machine.in_use(), acting_as(self.uid):
+                with machine.in_use(changes=True), acting_as(self.uid):
                     self._clean_up(machine, change, reading)
                 is_applied = not differences(self.read_all(machine), change.after)
                 self.commit(change.after if is_applied else change.before)
