@@ -85,9 +85,14 @@ ApiRequest Call::request(std::string_view route) const {
 }
 
 ApiAnswer Call::ask(ApiRequest request, std::string_view pages) {
+    // A query reports a missing leader soon. A script cannot safely repeat a change, so that
+    // outlasts several elections.
+    const bool is_patient = request.is_order() || given_["wait"].flag();
+    const Nanos patience = is_patient ? 20 * kSecond : AdminClient::kElectionPatience;
     std::vector<Json> all;
     for (;;) {
-        ApiAnswer page = through_mount ? through_mount(request) : admin().ask_leader(request);
+        ApiAnswer page =
+            through_mount ? through_mount(request) : admin().ask_leader(request, patience);
         if (page.json[pages].is_null()) return page;
         for (const Json& item : page.json[pages].items()) all.push_back(item);
         if (page.json["next"].is_null()) return {page.status, page.json.set(pages, all)};

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/admin/admin_client.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/admin/asker.h"
@@ -101,7 +102,8 @@ ApiAnswer AdminClient::ask_leader(const ApiRequest& request, Nanos patience, Jso
         running.asker->ask(address, {"GET", "/raft/leader"}, kRpcTimeout, std::move(done));
     };
     bool is_repeat = false;
-    for (Nanos pause = 0;; pause = kAskForLeaderAgain) {
+    // The pause grows, because each repetition of an order is an entry of the audit log.
+    for (Nanos pause = 0;; pause = std::clamp(2 * pause, kAskForLeaderAgain, kSecond)) {
         const auto found = await<LeaderSearchResult>(loop, [&](auto done) {
             const auto keep_members = [&running, done](const LeaderSearchResult& result) {
                 if (!result.address.empty()) running.members.clear();

@@ -6,6 +6,7 @@
 #include "metad/admin/history/order_text.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/managers.h"
+#include "metad/admin/routes/not_yet.h"
 #include "metad/backup/keeper.h"
 #include "metad/leader/porter.h"
 
@@ -97,7 +98,10 @@ AdminService::AdminService(const Parts& parts)
         router_.add(route.text,
                     route.right,
                     [this, &route](const ApiRequest& request, const ApiDone& done) {
-                        serve(here_, route, request, done);
+                        const auto attempt = [this, &route, request](const ApiDone& answer) {
+                            serve(here_, route, request, answer);
+                        };
+                        repeat_until_ready(loop_, attempt, done);
                     });
     }
     add_process_routes(router_, metad_name(here_.self()), parts.loop, parts.transport);

@@ -53,6 +53,9 @@ Status MirrorService::prepare(SessionId asker, wire::MirrorStepT* step) {
             if (leader_.state.has_inode_numbers(row.id))  // they prevent it (M5)
                 LFS_TRY(sessions_.dormant().end_if_dormant(row, "the volume becomes a mirror"));
         }
+        // A deleted snapshot counts as content until it is cleaned up. The client asks again.
+        if (leader_.state.is_dropping_chunks())
+            return Status(Errc::unavailable, "deleted snapshots are being cleaned up");
     }
     if (order->page) LFS_TRY(check_no_snapshot_goes(*order->page));
     std::set<uint64_t> inodes = {order->scratch, order->file};

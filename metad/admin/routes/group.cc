@@ -4,6 +4,7 @@
 #include "metad/admin/health/volume_trouble.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/legacy_fields.h"
+#include "metad/admin/routes/not_yet.h"
 #include "metad/namespace/records/nodes.h"
 #include "metad/service/old_metadata.h"
 
@@ -59,15 +60,24 @@ Result<NodeId> metad_named(const std::string& text) {
         "specify a metadata server by node_id or by a name such as master-1, not '" + text + "'");
 }
 
-// A learner that was just added needs a moment before it can be promoted.
-void order_group(Here& here, const GroupOrder& order, const ApiDone& done, int tries = 25) {
+// Whether the refusal may be due to an unfinished change, or to a metad that is starting or late.
+bool may_pass(const Here& here, const GroupOrder& order, Errc refusal) {
+    if (refusal != Errc::conflict && refusal != Errc::busy && refusal != Errc::unavailable)
+        return false;
+    // remove_member has waited for late metads already.
+    if (order.kind == GroupOrder::remove) return refusal != Errc::conflict;
+    if (order.kind == GroupOrder::recover) return here.group() != 0 && !here.consensus.leader();
+    if (order.kind != GroupOrder::transfer) return true;
+    return std::ranges::any_of(here.consensus.status().members, [&](const auto& one) {
+        return !one.learner && (order.node ? one.node == order.node : one.node != here.self());
+    });
+}
+
+void order_group(Here& here, const GroupOrder& order, const ApiDone& done) {
     here.consensus.order(order, [=, &here](const Result<std::string>& said) {
-        if (order.kind == GroupOrder::promote && said.code() == Errc::unavailable && tries > 0) {
-            here.loop.after(kLookAgain, [=, &here] { order_group(here, order, done, tries - 1); });
-            return;
-        }
         if (said.code() == Errc::not_leader)
             return done(not_leader(here.consensus.leader_address()));
+        if (may_pass(here, order, said.code())) return done(not_yet(api_error(said.status())));
         if (!said) return done(api_error(said.status()));
         done({200, {{"message", *said}, {"members", group_json(here)["members"]}}});
     });
@@ -140,10 +150,10 @@ void take_in(Here& here, const GroupOrder& order, const ApiDone& done) {
         // With a key that is retired it is not heard at all.
         const auto& keys = here.service.settings().keys;
         if (answer.error_code() == "conflict" && keys && keys->oldest().generation > 1) {
-            return done(api_error(Status(
+            return done(not_yet(api_error(Status(
                 Errc::conflict,
                 answer.error_text() + ". If it is running, its cluster.key may predate a `lumeofs "
-                                      "key rotate`: copy the key from another metadata server")));
+                                      "key rotate`: copy the key from another metadata server"))));
         }
         Office* office = answer.is_ok() ? here.office() : nullptr;
         if (office == nullptr) return done(answer);
@@ -156,8 +166,8 @@ void await_successor(Here& here, Nanos deadline, const ApiDone& done) {
     const NodeId leader = here.consensus.leader();
     if (leader && leader != here.self()) return done({200, {{"leader_id", metad_name(leader)}}});
     if (here.loop.now() > deadline)
-        return done(
-            api_error(503, "unavailable", "no other server took over as leader", "lumeofs raft"));
+        return done(not_yet(
+            api_error(503, "unavailable", "no other server took over as leader", "lumeofs raft")));
     here.loop.after(kRaftTick, [=, &here] { await_successor(here, deadline, done); });
 }
 
@@ -202,7 +212,8 @@ void add_member(Office& at, const ApiRequest& request, const ApiDone& done) {
             found.status == 403
                 ? "copy cluster.key from another metadata server to the new one and restart it ("
                 : "start the new metad first, with an empty data_dir (";
-        done(api_error(409, "conflict", advice + found.error_text() + ")"));
+        const ApiAnswer refusal = api_error(409, "conflict", advice + found.error_text() + ")");
+        done(found.status == 403 ? refusal : not_yet(refusal));
     });
 }
 
@@ -248,7 +259,8 @@ void remove_member(Office& at, const ApiRequest& request, const ApiDone& done) {
         Facts facts;
         facts.volumes = at.jobs.volumes.facts();
         if (const std::string why = why_volumes_need(facts, id); !why.empty())
-            return done(api_error(409, "conflict", "without it " + why, "lumeofs volume query"));
+            return done(
+                not_yet(api_error(409, "conflict", "without it " + why, "lumeofs volume query")));
         record_former_metad(at.leader, id);
         at.leader.propose(record::RetiredMetad{id}.save(), on_success(done, remove));
     });
@@ -295,8 +307,8 @@ void recover_group(Here& here, const ApiRequest& request, const ApiDone& done) {
     std::vector<std::string> addresses;
     for (const auto& member : cluster.members) addresses.push_back(member.address);
     const auto answered = [=, &here](const std::vector<ApiAnswer>& answers) {
-        LFS_OR_ANSWER(const std::vector<NodeId> emptied, weigh_replicas(here, cluster, answers));
-        recover(emptied);
+        const Result<std::vector<NodeId>> emptied = weigh_replicas(here, cluster, answers);
+        emptied ? recover(*emptied) : done(not_yet(api_error(emptied.status())));
     };
     here.asker.ask_all(addresses, {"GET", "/login/volumes"}, kRpcTimeout, answered);
 }

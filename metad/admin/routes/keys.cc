@@ -9,6 +9,7 @@
 #include "common/wire/frame.h"
 #include "metad/admin/health/gather.h"
 #include "metad/admin/routes.h"
+#include "metad/admin/routes/not_yet.h"
 #include "metad/leader/porter.h"
 #include "metad/namespace/records/cluster.h"
 
@@ -199,17 +200,22 @@ void spread(Office& at, const auth::Token& key, const ApiDone& done) {
     if (const Status kept = at.leader.settings.keys->hold(key); !kept.is_ok())
         return done(api_error(kept));
     const ApiRequest hold{"POST", "/login/hold", {{"key", auth::token_line(key)}}};
-    const auto then = [=, &at](const std::vector<std::string>& lacking) {
-        if (lacking.empty())
-            return commit_generation(at, record::KeyStage::current, key.generation, done);
-        done(api_error(409,
-                       "busy",
-                       fmt::format("nothing has changed: every metadata server must accept the new "
-                                   "key, and {} did not",
-                                   fmt::join(lacking, ", ")),
-                       "lumeofs raft"));
+    const auto offer = [=, &at](const ApiDone& answer) {
+        const auto then = [=, &at](const std::vector<std::string>& lacking) {
+            if (lacking.empty())
+                return commit_generation(at, record::KeyStage::current, key.generation, answer);
+            answer(not_yet(api_error(
+                409,
+                "busy",
+                fmt::format("nothing has changed: every metadata server must accept the new "
+                            "key, and {} did not",
+                            fmt::join(lacking, ", ")),
+                "lumeofs raft")));
+        };
+        ask_other_metads(at, hold, &ApiAnswer::is_ok, then);
     };
-    ask_other_metads(at, hold, &ApiAnswer::is_ok, then);
+    // Only the offer is repeated, because each run of the handler uses up a generation.
+    repeat_until_ready(at.leader.loop, at.leader.guarded(offer), done);
 }
 
 ApiAnswer not_for_caller() {

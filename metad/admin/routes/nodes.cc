@@ -5,6 +5,7 @@
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/legacy_fields.h"
 #include "metad/admin/routes/node_names.h"
+#include "metad/admin/routes/not_yet.h"
 #include "metad/jobs/base/paths.h"
 #include "metad/service/old_metadata.h"
 
@@ -138,7 +139,7 @@ std::optional<ApiAnswer> refusal_to_remove(Office& at,
                       first.empty() ? ChunkId{} : first[0].id,
                       "decommission " + name);
     }
-    if (!facts.count.whole) return api_error(409, "busy", facts.why_not_whole);
+    if (!facts.count.whole) return not_yet(api_error(409, "busy", facts.why_not_whole));
     const ChunkCount::OfNode of = facts.count.of(node.id);
     const std::string holds = "still holds " + count_text(of.held, "chunk");
     if (of.held > 0 && node.online())
@@ -147,8 +148,8 @@ std::optional<ApiAnswer> refusal_to_remove(Office& at,
         return refuse("is offline and " + holds, of.example, "remove " + name + " --lost");
     for (const ChunkdFacts& other : facts.chunkds) {
         if (of.held > 0 && other.late)
-            return api_error(
-                409, "busy", chunkd_name(other.id) + " has just stopped responding: try again");
+            return not_yet(api_error(
+                409, "busy", chunkd_name(other.id) + " has just stopped responding: try again"));
     }
     // A copy that is online may be known to be old, or be in doubt.
     const uint64_t doubted = std::min(of.held, facts.doubted_chunks);

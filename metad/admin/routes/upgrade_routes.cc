@@ -8,6 +8,8 @@
 namespace lumeofs::metad {
 namespace {
 
+constexpr Nanos kAdoptionPatience = 5 * kSecond;
+
 // Why it would not come back from a restart; null if it would.
 Json restart_trouble(uint64_t format, const std::optional<ReleaseReply>& said) {
     if (!said) return "it does not say its release";
@@ -25,6 +27,29 @@ Json other_clients_json(const AllClients& all) {
             clients.push_back(one);
     }
     return {{"other_clients", clients}, {"silent_volumes", all.silent_volumes}};
+}
+
+// The next command may need the new format in a volume, or on a chunkd. A chunkd learns it from the
+// reply to a heartbeat, which the following heartbeat confirms: hence two rounds.
+void await_format(Office& at, Nanos deadline, Nanos round_began, int rounds, const Task& then) {
+    at.leader.chunkds.call_all();
+    at.jobs.volumes.survey([=, &at] {
+        const auto& nodes = at.leader.chunkds.nodes;
+        const bool all_heard = std::ranges::all_of(nodes, [&](const auto& node) {
+            return !nodes.usable(node.first) || node.second.last_beat > round_began;
+        });
+        const bool volume_lags =
+            std::ranges::any_of(at.jobs.volumes.facts(), [&at](const VolumeFacts& one) {
+                const Json format = one.share["format"];
+                return !format.is_null() && format.number() < at.leader.format().number;
+            });
+        const Nanos now = at.leader.loop.now();
+        const int left = all_heard ? rounds - 1 : rounds;
+        if ((left <= 0 && !volume_lags) || now > deadline) return then();
+        at.leader.loop.after(kRaftTick, at.leader.guarded([=, &at] {
+            await_format(at, deadline, all_heard ? now : round_began, left, then);
+        }));
+    });
 }
 
 }  // namespace
@@ -64,7 +89,11 @@ void upgrade_status(Office& at, const ApiRequest&, const ApiDone& done) {
 }
 
 void finish_upgrade(Office& at, const ApiRequest&, const ApiDone& done) {
-    at.health.format().raise(done);
+    at.health.format().raise([&at, done](const ApiAnswer& answer) {
+        if (!answer.is_ok()) return done(answer);
+        const Nanos now = at.leader.loop.now();
+        await_format(at, now + kAdoptionPatience, now, 2, [=] { done(answer); });
+    });
 }
 
 }  // namespace lumeofs::metad

@@ -115,6 +115,7 @@ Json share_of(const Leader& leader) {
     return {{"leader", leader.settings.self.value},
             {"reign", make_epoch(leader.state.cluster().generation, leader.term.value).value},
             {"seats", seats},
+            {"format", leader.format().number},
             {"hole_bytes", leader.state.sums_below(kRootInode).holes},
             {"files", totals.inodes - trash.inodes() - 1},
             {"bytes", totals.bytes - trash.bytes},

@@ -4,6 +4,7 @@
 
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
+#include "metad/admin/routes/not_yet.h"
 #include "metad/namespace/records/volumes.h"
 
 namespace lumeofs::metad {
@@ -13,6 +14,12 @@ using wire::VolumeState;
 
 constexpr size_t kVolumeNameMax = 63, kHostsMax = 7;
 constexpr Nanos kUnmountPatience = 3 * kSecond;
+
+// In a change of the map, Errc::again says that a server has not been heard yet.
+ApiAnswer refusal_of_change(const Status& status) {
+    if (status.code() != Errc::again) return api_error(status);
+    return not_yet(api_error(409, "conflict", status.text()));
+}
 
 Status check_volume_name(const VolumeMap& map, const std::string& name) {
     const auto is_plain = [](unsigned char c) {
@@ -56,8 +63,7 @@ Result<std::vector<NodeId>> hosts_named(Office& at, const VolumeMap& map, const 
             return Status(
                 Errc::conflict,
                 word + " hosts no volumes: `lumeofs volume join " + word + "` enables it");
-        if (!host->answers)
-            return Status(Errc::conflict, word + " does not respond: start it first");
+        if (!host->answers) return Status(Errc::again, word + " does not respond: start it first");
         if (std::ranges::count(named, id) != 0)
             return Status(Errc::inval, word + " is named twice");
         named.push_back(id);
@@ -158,7 +164,7 @@ void change_volume(Office& at,
                    const ApiDone& done,
                    const VolumeDesk::Change& make) {
     at.jobs.volumes.change(request.caller, make, [=, &at](const Result<wire::MapChangeT>& made) {
-        if (!made) return done(api_error(made.status()));
+        if (!made) return done(refusal_of_change(made.status()));
         with_volume(at, made->name, done, [=, &at](const VolumeFacts& one) {
             done({status, volume_json(at, one)});
         });
@@ -211,11 +217,14 @@ std::optional<ApiAnswer> refusal_to_delete(const Office& at,
                          "lumeofs mirror delete " + name);
     }
     if (const uint64_t clients = one.share["clients"].number(); clients > 0) {
-        return api_error(
-            409,
-            "busy",
-            fmt::format("{} has {}: unmount it first", name, count_text(clients, "client")),
-            "lumeofs client list --volume " + name);
+        // umount returns before the client has closed its session.
+        return not_yet(
+            api_error(
+                409,
+                "busy",
+                fmt::format("{} has {}: unmount it first", name, count_text(clients, "client")),
+                "lumeofs client list --volume " + name),
+            kUnmountPatience);
     }
     const uint64_t files = one.share["files"].number() + one.share["kept_files"].number();
     if (files == 0 || given["files"].number() == files) return std::nullopt;
@@ -228,34 +237,6 @@ std::optional<ApiAnswer> refusal_to_delete(const Office& at,
                     count_text(files, "file"),
                     size_text(one.share["bytes"].number()),
                     files));
-}
-
-// umount returns before the client has closed its session.
-void delete_when_unmounted(Office& at,
-                           const ApiRequest& request,
-                           const ApiDone& done,
-                           Nanos deadline) {
-    LFS_OR_ANSWER(const Volume named, volume_to_change(at.leader.cluster->map(), request.subject));
-    with_volume(at, named.name, done, [=, &at](const VolumeFacts& one) {
-        if (one.share["clients"].number() > 0 && at.leader.loop.now() < deadline) {
-            at.leader.loop.after(kLookAgain, at.leader.guarded([=, &at] {
-                delete_when_unmounted(at, request, done, deadline);
-            }));
-            return;
-        }
-        if (const auto refusal = refusal_to_delete(at, one, request.arguments))
-            return done(*refusal);
-        const auto make = [group = one.volume.group](const VolumeMap& map) {
-            Volume volume = *map.find(group);
-            volume.state = VolumeState::deleted;
-            return Result(change_of(volume, volume.name + " is deleted"));
-        };
-        at.jobs.volumes.change(request.caller, make, [done](const Result<wire::MapChangeT>& made) {
-            if (!made) return done(api_error(made.status()));
-            done({200,
-                  {{"message", made->what + "; `lumeofs gc` shows when its space is reclaimed"}}});
-        });
-    });
 }
 
 }  // namespace
@@ -300,13 +281,6 @@ void list_map_changes(Office& at, const ApiRequest& request, const ApiDone& done
 
 void create_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (at.here.volumes == nullptr) return done(api_error(Status(Errc::nosys)));
-    // A new leader has not heard the chunkds yet.
-    if (at.leader.loop.now() - at.leader.since < 2 * kBeat &&
-        !at.jobs.volumes.next_group(at.leader.cluster->map())) {
-        at.leader.loop.after(kBeat / 10,
-                             at.leader.guarded([=, &at] { create_volume(at, request, done); }));
-        return;
-    }
     const std::string name = request.arguments["name"].text();
     const auto make = [=, &at](const VolumeMap& map) -> Result<wire::MapChangeT> {
         LFS_TRY(check_volume_name(map, name));
@@ -319,12 +293,13 @@ void create_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
         }
         if (volume.wanted.size() < std::clamp<size_t>(hosts.size(), 1, 2))
             return Status(
-                Errc::conflict,
+                Errc::again,
                 "too few of the metadata servers that host volumes respond: see `lumeofs raft`");
         return change_of(volume, name + " is made on " + names_of(volume.wanted));
     };
     const auto found = [=, &at](const Result<wire::MapChangeT>& made) {
-        const Status founded = made ? at.here.volumes->found(made->group) : made.status();
+        if (!made) return done(refusal_of_change(made.status()));
+        const Status founded = at.here.volumes->found(made->group);
         if (!founded.is_ok()) return done(api_error(founded));
         at.leader.chunkds.call_all();
         done({202, volume_json(at, {*at.leader.cluster->map().find(made->group), {}, {}}, false)});
@@ -352,7 +327,22 @@ void move_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
 }
 
 void delete_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
-    delete_when_unmounted(at, request, done, at.leader.loop.now() + kUnmountPatience);
+    LFS_OR_ANSWER(const Volume named, volume_to_change(at.leader.cluster->map(), request.subject));
+    with_volume(at, named.name, done, [=, &at](const VolumeFacts& one) {
+        // A volume without a leader may be in an election, or its replicas may be opening.
+        if (const auto refusal = refusal_to_delete(at, one, request.arguments))
+            return done(one.leader() ? *refusal : not_yet(*refusal));
+        const auto make = [group = one.volume.group](const VolumeMap& map) {
+            Volume volume = *map.find(group);
+            volume.state = VolumeState::deleted;
+            return Result(change_of(volume, volume.name + " is deleted"));
+        };
+        at.jobs.volumes.change(request.caller, make, [done](const Result<wire::MapChangeT>& made) {
+            if (!made) return done(api_error(made.status()));
+            done({200,
+                  {{"message", made->what + "; `lumeofs gc` shows when its space is reclaimed"}}});
+        });
+    });
 }
 
 // The desk moves the volumes by itself.
@@ -371,7 +361,8 @@ void set_hosting(Office& at, const ApiRequest& request, const ApiDone& done) {
         const auto is_left = [id](const Host& one) { return one.node != id && one.answers; };
         if (const auto left = std::ranges::count_if(hosts, is_left);
             !joins && left < static_cast<ptrdiff_t>(kHostsOfVolume)) {
-            return Status(Errc::conflict,
+            const bool all_answer = left + 1 == std::ssize(hosts);
+            return Status(all_answer ? Errc::conflict : Errc::again,
                           fmt::format("{} would be left for volumes, which need {}: start or add "
                                       "another one first",
                                       count_text(static_cast<uint64_t>(left), "metadata server"),
@@ -384,7 +375,7 @@ void set_hosting(Office& at, const ApiRequest& request, const ApiDone& done) {
         return change;
     };
     at.jobs.volumes.change(request.caller, make, [=, &at](const Result<wire::MapChangeT>& made) {
-        if (!made && made.code() != Errc::exist) return done(api_error(made.status()));
+        if (!made && made.code() != Errc::exist) return done(refusal_of_change(made.status()));
         const std::string rest =
             joins ? ": it is preferred for new volumes; use `lumeofs volume move` for existing ones"
             : names.empty() ? ""

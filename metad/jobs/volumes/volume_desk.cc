@@ -148,7 +148,7 @@ Result<uint32_t> VolumeDesk::next_group(const VolumeMap& map) const {
         has_beaten ? told.push_back(node.last_volume) : void(++silent);
     }
     if (silent > told.size()) {
-        return Status(Errc::conflict,
+        return Status(Errc::again,
                       "at least half of the chunk servers must be online to confirm that the "
                       "volume map is current. See `lumeofs node`");
     }
