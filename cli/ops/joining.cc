@@ -143,11 +143,38 @@ Result<Json> init(Call& call) {
     return saying(text + "\nThen, for chunk servers: lumeofs token create --role chunkd --uses 3");
 }
 
+bool is_same_cluster(const auth::Token& one, const auth::Token& other) {
+    return one.cluster_id_high == other.cluster_id_high &&
+           one.cluster_id_low == other.cluster_id_low;
+}
+
+// The token of a repeated join is usually used up, and a new one would not help.
+Status explain_refusal(Call& call,
+                       const std::string& etc,
+                       const auth::Token& token,
+                       const Status& refusal) {
+    if (!call["replace"].is_null()) return refusal;
+    for (const Role role : {Role::metad, Role::chunkd}) {
+        const std::string file = auth::key_file_of(role, etc);
+        const Result<auth::Tokens> own = auth::read_key_file(file, {role});
+        if (!own || !is_same_cluster(own->front(), token)) continue;
+        const std::string_view why = refusal.text();
+        return wrong_setup(
+            format("this host has already joined ({} exists): see `lumeofs status`. "
+                   "The token cannot add another server to it: {}",
+                   file,
+                   why.substr(0, why.find('\n'))));
+    }
+    return refusal;
+}
+
 Result<Json> join_daemon(Call& call, const std::string& etc, const Invitation& invitation) {
     // The token of a setup that was begun may be used up.
     if (is_setup_unfinished() && call["etc"].is_null() && call["data"].is_null())
         return join_with_host(call, invitation, {});
-    LFS_ASSIGN(const Json offer, ask_offer(invitation));
+    const Result<Json> offered = ask_offer(invitation);
+    if (!offered) return explain_refusal(call, etc, invitation.token, offered.status());
+    const Json& offer = *offered;
     const Role role = offer["role"].text() == "metad" ? Role::metad : Role::chunkd;
     LFS_ASSIGN(const bool files_only, wants_files_only(call, etc, role));
     if (!files_only) return join_with_host(call, invitation, offer);
@@ -167,9 +194,7 @@ Result<Json> join_daemon(Call& call, const std::string& etc, const Invitation& i
 bool replaces_key_in(const std::string& file, const Invitation& invitation) {
     const auth::Token& token = invitation.token;
     const Result<auth::Tokens> old = auth::read_key_file(file, {token.role});
-    if (!old || old->front().cluster_id_high != token.cluster_id_high ||
-        old->front().cluster_id_low != token.cluster_id_low)
-        return false;
+    if (!old || !is_same_cluster(old->front(), token)) return false;
     const ApiAnswer own =
         AdminClient(invitation.metads, token).ask_leader({"POST", "/login/renew"});
     return std::ranges::count(own.json["replaces"].items(), old->front().id, &Json::number) != 0;

@@ -3,6 +3,8 @@
 //
 // The command keeps no state: the nodes say what they run and what is installed. So it may be
 // interrupted and repeated, and it serves for the way back, too.
+#include <set>
+
 #include "cli/ops/ops.h"
 #include "cli/process.h"
 
@@ -12,6 +14,7 @@ namespace {
 constexpr Nanos kPatienceForNode = 5 * kMinute;
 constexpr Nanos kLookAtNodeEvery = 100 * kMillisecond;
 constexpr Nanos kSayWhyAfter = 10 * kSecond;
+constexpr Nanos kPatienceForHealth = 30 * kSecond;
 
 // One node's turn. Each condition gives "" if it holds, and else what is awaited.
 class Turn {
@@ -136,6 +139,64 @@ bool is_in_maintenance(Call& call, const Json& node) {
     return !now.json["until_at"].is_null() && !now.json["running"].flag();
 }
 
+// "" unless the cluster is too small to ever spare the node, so that waiting would not help.
+std::string why_never_spare(const Json& node, const Json& nodes, const Json& members) {
+    const std::string name = node["id"].text();
+    if (node["role"].text() == "chunkd") {
+        const auto is_chunkd = [](const Json& one) { return one["role"].text() == "chunkd"; };
+        return std::ranges::count_if(nodes.items(), is_chunkd) == 1
+                   ? name + " is the only chunk server"
+                   : "";
+    }
+    std::set<std::string> voters;
+    for (const Json& member : members.items()) {
+        if (member["role"].text() != "learner") voters.insert(member["id"].text());
+    }
+    if (voters.size() > 2 || !voters.contains(name)) return "";
+    return name + (voters.size() == 1 ? " is the only voting metadata server"
+                                      : " is one of only two voting metadata servers");
+}
+
+std::optional<ApiAnswer> refusal_of_outage(Call& call,
+                                           const std::vector<Json>& due,
+                                           const Json& nodes) {
+    if (due.empty() || call["anyway"].flag()) return std::nullopt;
+    const ApiAnswer group = call.ask("GET /raft/members");
+    if (!group.is_ok()) return group;
+    for (const Json& node : due) {
+        const std::string why = why_never_spare(node, nodes, group.json["members"]);
+        if (why.empty()) continue;
+        return api_error(
+            409,
+            "conflict",
+            "nothing was restarted: " + why + ", so applications would wait during its restart",
+            call["all"].flag() ? "lumeofs upgrade --all --anyway" : "lumeofs upgrade --anyway");
+    }
+    return std::nullopt;
+}
+
+// Those that make the cluster unhealthy, by code and subject.
+std::set<std::string> problems_in(const Json& status) {
+    std::set<std::string> found;
+    for (const Json& one : status["problems"].items()) {
+        if (one["severity"].text() != "info" && one["muted_until_at"].is_null())
+            found.insert(one["code"].text() + " " + one["about"].text());
+    }
+    return found;
+}
+
+// The leader needs some seconds to see all effects of the last restart. Waits until it reports no
+// problem that the upgrade has caused, or should have ended.
+void await_health(Call& call, std::set<std::string> before, const std::vector<Json>& restarted) {
+    for (const Json& node : restarted) before.erase("RESTART_NEEDED " + node["id"].text());
+    for (const Nanos deadline = time_now() + kPatienceForHealth; time_now() < deadline;
+         look_again_later(kLookAtNodeEvery)) {
+        const ApiAnswer now = call.ask("GET /cluster/status");
+        if (now.is_ok() && std::ranges::includes(before, problems_in(now.json))) return;
+    }
+    fmt::print(stderr, "lumeofs: the cluster has a new problem: see `lumeofs status`\n");
+}
+
 int stop_upgrade(Call& call, const std::string& why) {
     return call.complain(
         api_error(409,
@@ -179,6 +240,9 @@ int upgrade(Call& call) {
     std::ranges::stable_sort(due, {}, [leader = before.json["leader_id"].text()](const Json& node) {
         return std::pair(node["role"].text() != "metad", node["id"].text() == leader);
     });
+    if (const auto refusal = refusal_of_outage(call, due, before.json["nodes"]))
+        return call.complain(*refusal);
+    const std::set<std::string> problems = problems_in(call.ask("GET /cluster/status").json);
     for (const Json& node : due) {
         const Nanos began = time_now();
         if (const std::string why = Turn(call, node).run(); !why.empty())
@@ -189,6 +253,7 @@ int upgrade(Call& call) {
                      node["installed"]["release"].text(),
                      time_text(time_now() - began)));
     }
+    if (!due.empty()) await_health(call, problems, due);
     return call.tell("GET /upgrade", [&due](const Json& cluster) {
         return (due.empty() ? "each node runs what is installed on it\n" : "") +
                format_text(cluster);

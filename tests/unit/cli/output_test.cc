@@ -225,6 +225,42 @@ TEST_CASE("output: volume create waits for the volume's leader, or names the obs
     CHECK(metad.printed(text));
 }
 
+TEST_CASE("output: upgrade refuses at once if the cluster can never spare a node") {
+    ScriptedMetad metad;
+    metad.reply("GET /upgrade",
+                R"({"nodes": [{"id": "master-1", "role": "metad", "restart_needed": true}]})");
+    metad.reply("GET /raft/members", R"({"members": [{"id": "master-1", "role": "leader"},
+                                                     {"id": "master-2", "role": "learner"}]})");
+    CHECK(metad.run(upgrade) == 1);
+    CHECK(metad.printed("master-1 is the only voting metadata server"));
+    CHECK(metad.printed("next: lumeofs upgrade --anyway"));
+}
+
+TEST_CASE("output: upgrade returns when the status no longer shows its restarts") {
+    ScriptedMetad metad;
+    const Json node = {{"id", "datanode-1"},
+                       {"role", "chunkd"},
+                       {"address", metad.address},
+                       {"restart_needed", true},
+                       {"start", 1}};
+    metad.reply("GET /upgrade", Json{{"nodes", std::vector{node}}}.compact());
+    metad.reply("GET /nodes/*", R"({"safe_to_stop": true})");
+    metad.reply("GET /release", R"({"start": 2})");
+    metad.reply("GET /health", "{}");
+    const auto warning = [](const char* code) {
+        return Json{{"code", code}, {"about", "datanode-1"}, {"severity", "warning"}};
+    };
+    constexpr int kStaleReports = 6;
+    int reports = 0;
+    metad.serve("GET /cluster/status", [&](const Json&) {
+        std::vector<Json> problems(1, warning("DISK_SLOW"));  // not caused by the upgrade
+        if (++reports <= kStaleReports) problems.push_back(warning("RESTART_NEEDED"));
+        return ApiAnswer{200, {{"problems", problems}}};
+    });
+    CHECK(metad.run(upgrade, {{"anyway", true}}) == 0);
+    CHECK(reports == kStaleReports + 1);
+}
+
 TEST_CASE("output: a restore from the trash survives a lost reply") {
     ScriptedMetad metad;
     int attempts = 0;
