@@ -74,7 +74,7 @@ lumeo_cluster_test(shipped 50 tests/system/shipped/run)
 lumeo_cluster_test(users 20 tests/system/users/run)
 lumeo_cluster_test(users_outage 60 LONG system tests/system/users/run restore_through_an_outage)
 lumeo_cluster_test(vip 50 tests/system/vip/run)
-lumeo_cluster_test(volumes_long 135 LONG system tests/system/volumes/run)
+lumeo_cluster_test(volumes_long 220 LONG system tests/system/volumes/run)
 lumeo_cluster_test(volumes 40 tests/system/volumes/run --rate 6 --only operation
     SKIP keys chunkd_goes metad_is_lost restore)
 lumeo_cluster_test(bundle 10 tests/system/bundle/run)

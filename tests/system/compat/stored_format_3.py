@@ -49,7 +49,9 @@ def store_classes():
             cli(f"disk class datanode-{number} {disk['path']} slow")
         (fast := CLUSTER / f"chunkd{number}-fast").mkdir()
         cli(f"disk add datanode-{number} {fast} --class fast --anyway --wait")
-    cli(f"policy set /tiered {POLICY}", retry_on="existing classes")
+    until(lambda: {one["name"] for one in query("status")["capacity"]["classes"]} >=
+          {"fast", "slow"})
+    cli(f"policy set /tiered {POLICY}")
 
 
 def store_keys():

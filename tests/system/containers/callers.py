@@ -47,7 +47,8 @@ def lost_lock(here, inside):
         os.mkdir(f"{here}/guarded")
     os.close(lock)
     # The kernel reports the close to the client some time after the call has returned.
-    sh(f"mkdir {here}/guarded", retry_on="Input/output error")
+    until(lambda: sh(f"dd if=/dev/null of={here}/lock conv=nocreat,notrunc"))  # only opens it
+    os.mkdir(f"{here}/guarded")
 
 
 def set_id_bits(here):

@@ -142,11 +142,3 @@ class Host:
 
     def soon(self, command, sees="", status=0):
         return until(lambda: self.sh(command, sees, status))
-
-    def order(self, command, refusal, sees=""):
-        """Repeats a command that changes state, but only after a transient `refusal`."""
-        deadline = time.monotonic() + 90
-        while (said := self.sh(f"{command} || echo REFUSED")).endswith("REFUSED\n"):
-            assert re.search(refusal, said) and time.monotonic() < deadline, f"{command}: {said}"
-            time.sleep(0.3)
-        assert re.search(sees, said, re.M), f"{command}: expected /{sees}/, found: {said}"

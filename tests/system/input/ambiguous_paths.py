@@ -4,7 +4,7 @@ import json
 import re
 from pathlib import Path
 
-from lab import create_volume, sh
+from lab import sh
 
 SURVEY = "find mnt/mnt /mnt/srv -printf '%p %U %s\\n' | sort"
 CHANGES = ("rm -r {}", "rm {}/f", "chown -R 7 {}", "upload local {}/f", "download {}/f local",
@@ -81,7 +81,7 @@ def missing_and_dead_mounts():
 
 
 def ambiguous_paths():
-    create_volume("scratch")
+    sh("lumeofs volume create scratch")
     sh("""mount -t tmpfs none /mnt; mkdir -p /mnt/{srv,bound} mnt/mnt/{srv,link}/run mnt/mnt/bound
           lumeofs-fuse $LUMEOFS_METADS:@scratch /mnt/srv; ln -s srv /mnt/link; mkdir /mnt/srv/run
           mount --bind /mnt/srv/run /mnt/bound; echo local >local; touch mnt/notes

@@ -52,7 +52,8 @@ def own_cgroup():
     try:
         yield
     finally:
-        sh('find "$LUMEO_CGROUP" -depth -type d -delete', retry_on="busy")
+        until(lambda: sh('cat "$LUMEO_CGROUP/cgroup.events"', "^populated 0$"))
+        sh('find "$LUMEO_CGROUP" -depth -type d -delete')
 
 
 def isolate():

@@ -148,10 +148,12 @@ def policies(*_):
     return "on_loss=mount, on_loss=continue, and a loss of root"
 
 
-def resize_disks(size):
-    """The kernel refuses a size that a chunkd has just outgrown."""
-    sh(f"for disk in datanode-?; do mount -o remount,size={size} $disk; done",
-       retry_on="bad option")
+def resize_disks(lab, size):
+    """The chunkds pause, because the kernel refuses a size that one has just outgrown."""
+    pids = " ".join(str(lab.running[name].pid) for name in lab.chunkds())
+    sh(f"kill -STOP {pids}")
+    until(lambda: set(sh(f"ps -L -o state= -p '{pids}'").split()) == {"T"})
+    sh(f"for disk in datanode-?; do mount -o remount,size={size} $disk; done; kill -CONT {pids}")
 
 
 def full_disk(lab, _):
@@ -160,7 +162,7 @@ def full_disk(lab, _):
     client, here = mount.client(), "full/full"
     job = begin_replacement(anna, mount, "full", replacement(SCATTERER, ""))
     os.kill(client, signal.SIGSTOP)  # or it would write back while there is still room
-    resize_disks("$(($(df --output=used $disk | tail -1) + 64))k")
+    resize_disks(lab, "$(($(df --output=used $disk | tail -1) + 64))k")
     for size in "1M", "16k":
         sh(f"dd if=/dev/zero of=mnt/filler bs={size} oflag=sync,append conv=notrunc", FULL, 1)
     os.kill(client, signal.SIGCONT)
@@ -170,7 +172,7 @@ def full_disk(lab, _):
     anna.sh(here, "mv old moved", FENCED, 1)
     anna.sh(here, "truncate -s 0 spare; rm old spare new")
     assert os.listdir("mnt/full") == ["data"]
-    resize_disks("4G")
+    resize_disks(lab, "4G")
     until(lambda: "SPACE_FULL" not in lab.problems())
     until(lambda: "recovery_pending 0" in Path("full/.lumeofs/mount").read_text(), 120)
     anna.sh(here, "lumeofs sync --accept-loss .")
