@@ -5,9 +5,12 @@ import { h } from "./dom.js";
 import { NAMES, addressWith, adminAnswer, choices, chooseVolume, note, section, table, user } from "./parts.js";
 import { count, figure, whole } from "./words.js";
 
+// The kernel names no process for some requests, such as write-back.
+const process = (one) => (one.pid ? [h("b.text", one.command), ` pid ${one.pid}`] : "unknown");
+
 const SUBJECTS = {
   user: { User: user },
-  process: { Process: (one) => [h("b.text", one.command), ` pid ${one.pid}`], User: user },
+  process: { Process: process, User: user },
   file: { File: (one) => h("span.path", one.path ?? `inode ${one.inode}`) },
 };
 
