@@ -21,12 +21,6 @@ import leaks
 import polling
 
 CLONE_FILES = 0x400
-# Patterns for sh(retry_on=…). README.md says when each applies.
-ELECTION = ("cannot reach a metadata leader|not the leader|the leadership was lost|"
-            "another leader's entry|there is no leader for|has not responded for")
-METAD_NOT_READY = (ELECTION + "|does not respond|no response from|try again|"
-                   "start the new metad first|would be online, leaving no majority|"
-                   "no other server (can lead|took over)|cannot transfer leadership now")
 TOP = os.path.realpath(os.path.dirname(__file__) + "/../../..")
 BUILD = os.path.realpath(os.environ.get("BUILD", TOP + "/build"))
 with open(TOP + "/docs/api/openapi.json", encoding="utf-8") as described:
@@ -86,22 +80,15 @@ def search_for_secrets(search_data=True):
     print("no leak: %d secrets, %d files" % counts)
 
 
-def sh(command, sees="", status=0, retry_on=None):
-    """`retry_on`: a pattern of transient refusals. Only these are repeated, for up to a minute."""
+def sh(command, sees="", status=0):
     polling.check_command(command)
-    deadline = time.monotonic() + 60
-    while True:
-        done = subprocess.run(["bash", "-o", "pipefail", "-ec", command],
-                              text=True, errors="replace", timeout=180,
-                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT)
-        if status in (None, done.returncode) and re.search(sees, done.stdout, re.M):
-            return done.stdout
-        is_transient = retry_on and done.returncode != 0 and re.search(retry_on, done.stdout)
-        assert is_transient and time.monotonic() < deadline, (
-            f"{command}: expected status {status} and /{sees}/, found {done.returncode}:\n" +
-            done.stdout[-3000:])
-        time.sleep(0.3)
+    done = subprocess.run(["bash", "-o", "pipefail", "-ec", command],
+                          text=True, errors="replace", timeout=180, stdin=subprocess.DEVNULL,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    assert status in (None, done.returncode) and re.search(sees, done.stdout, re.M), (
+        f"{command}: expected status {status} and /{sees}/, found {done.returncode}:\n" +
+        done.stdout[-3000:])
+    return done.stdout
 
 
 def selected(*steps):
@@ -110,13 +97,6 @@ def selected(*steps):
     unknown = skipped - {step.__name__ for step in steps}
     assert not unknown, f"LUMEO_SKIP has unknown steps: {unknown}"
     return [step for step in steps if step.__name__ not in skipped]
-
-
-def create_volume(arguments):
-    """Only refusals that precede the creation are repeated: a second one would fail."""
-    return sh(f"lumeofs volume create {arguments}",
-              retry_on="start it first|too few of the metadata servers|must be online|"
-                       "lumeofs: cannot reach a metadata leader")
 
 
 def figure(name, value):
