@@ -59,7 +59,9 @@ ReplayThread::Job job_for(const Replayer& replayer,
 }  // namespace
 
 bool RecordReplay::has(uint64_t ino) const {
-    return ino != 0 && (InodeId{ino} == session_.vfs().root() || session_.kernel_has(InodeId{ino}));
+    const InodeId node{ino};
+    return node &&
+           (node == session_.vfs().root() || replayer_.holds(node) || session_.kernel_has(node));
 }
 
 // The kernel has it from a client that has crashed.

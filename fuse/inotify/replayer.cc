@@ -137,7 +137,7 @@ void Replayer::drop(InodeId directory, const Task& done) {
 
 // A watch keeps a directory's node in the kernel, but not its name. A handle needs the name too.
 void Replayer::hold(InodeId directory, const std::function<void(bool is_held)>& done) {
-    if (held_.contains(directory)) return done(true);
+    if (holds(directory)) return done(true);
     const auto tried = [=, this](int error) {
         if (error == 0) held_.insert(directory);
         done(error == 0);

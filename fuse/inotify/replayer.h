@@ -32,6 +32,7 @@ public:
     void leave_mount(const Task& done);
     bool is_in_mount() const { return !held_.empty(); }
     bool has_become_read_only() const { return is_read_only_; }  // since it has entered
+    bool holds(InodeId directory) const { return held_.contains(directory); }
     size_t directories_held() const { return held_.size(); }
     Place hidden_place() { return {hidden_, std::to_string(++hidden_names_)}; }  // a new one
 

@@ -53,7 +53,11 @@ Script::Script(ScriptHost& host,
                std::vector<ScriptedName> names,
                InodeId directory)
     : host_(host), change_(change), names_(std::move(names)), directory_(directory) {
-    for (ScriptedName& name : names_) name.phantom = host_.known.unused_number();
+    for (size_t index = 0; index < names_.size(); ++index) {
+        const bool is_directory = change == FUSE_MKDIR || S_ISDIR(names_[index].type);
+        names_[index].phantom =
+            is_directory ? host_.known.unused_number() : host_.file_phantoms.at(index);
+    }
 }
 
 InodeId Script::node_of(uint64_t number) const {

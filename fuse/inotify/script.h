@@ -6,6 +6,7 @@
 // is ScriptHost::getattr. A *phantom* is a node with an unused number. single-thread: the loop.
 #pragma once
 
+#include <array>
 #include <functional>
 #include <map>
 #include <optional>
@@ -21,6 +22,9 @@ struct ScriptHost {
     InodeId root;
     std::optional<client::Attr> root_attr = {};  // as the kernel was told last
     std::map<InodeId, bool> has_returned = {};   // a program has found a node that was gone
+    // All files share these, so the kernel can keep a name from one replay to the next instead of
+    // looking it up twice. A rename needs two: between names of one node it does nothing.
+    std::array<InodeId, 2> file_phantoms = {known.unused_number(), known.unused_number()};
     std::function<bool(uint64_t unique, int error, View body)> reply = {};
     // Errc::timedout after so long.
     std::function<void(InodeId, Nanos, client::Done<client::Attr>)> getattr = {};

@@ -20,7 +20,7 @@ STEPS = ["echo one >a/new", "echo two >>a/conf", "chmod 600 a/conf", "mkdir a/su
          "mv c/outside a/", "mv a/outside c/", "rm a/link", "rmdir b/sub", "mv b/renamed a/conf",
          "mv a/log a/log.1", "echo three >>a/log.1", "rm a/log.1", "echo four >>c/alone",
          "rm c/alone", "chmod 600 a/pipe", "mv a/pipe b/", "rm b/pipe", "chmod 700 a/kept",
-         "mkdir a/kept/deep/x"]
+         "mkdir a/kept/deep/x", "echo five >a/x", "ln -s x a/y", "mv a/x a/y", "rm a/y"]
 # These events are weakened on a machine that is too slow for a moment, so each has several tries.
 MOVES = [("a/kept", "a/moved"), ("a/moved", "b/moved")]
 

@@ -271,6 +271,21 @@ TEST_CASE("V7: if the cluster is slow, the kernel keeps a file's attributes") {
     CHECK(modify.has_timed_out());
 }
 
+TEST_CASE("files share their phantoms, but directories and the names of a rename do not") {
+    ScriptedKernel kernel;
+    const auto phantom = [&](uint32_t change, uint32_t type) {
+        return Script(kernel.host, change, {{{kParent, "f"}, type}}).names()[0].phantom;
+    };
+    const InodeId file = phantom(FUSE_MKNOD, 0);
+    CHECK(phantom(FUSE_SETATTR, S_IFREG) == file);
+    CHECK(phantom(FUSE_OPEN, S_IFREG) == file);
+    CHECK(phantom(FUSE_MKDIR, 0) != phantom(FUSE_MKDIR, 0));
+    CHECK(phantom(FUSE_RMDIR, S_IFDIR) != phantom(FUSE_RMDIR, S_IFDIR));
+    const Script move(
+        kernel.host, FUSE_RENAME, {{{kParent, "a"}, S_IFREG}, {{kParent, "b"}, S_IFREG}});
+    CHECK(move.names()[0].phantom != move.names()[1].phantom);
+}
+
 TEST_CASE("the news of a move waits briefly for its replay") {
     FakeLoop loop;
     int followed = 0;
