@@ -8,12 +8,13 @@ import subprocess
 import sys
 import threading
 import time
+from contextlib import suppress
 from pathlib import Path
 
 from events import late, preloaded
-from hosts import KEY, catch_up, changes_by_watcher, new_directory, watching
+from hosts import KEY, NUMBERS, catch_up, changes_by_watcher, new_directory, watching
 from lab import TOP, Lab, sh, until
-from mounts import FUSE, children_of, fails_with, is_mounted
+from mounts import FUSE, Mount, children_of, fails_with, is_mounted
 from watcher import Watcher
 
 REPLAY_GROUP = 4294921286
@@ -26,11 +27,20 @@ def hold_removal(there: str) -> None:
     until(lambda: os.path.exists("marks/held"))
 
 
-def release_removal() -> int:
+def release_call() -> int:
     os.rmdir("marks/held")
     mark = until(lambda: next(Path("marks").glob("errno-*"), None))
     sh("rmdir marks/*")
     return int(mark.name.split("-")[1])
+
+
+def crash_beside_held_call(mount: Mount) -> tuple[int, int]:
+    """Returns the crashed client, which lingers, and its successor."""
+    crashed = mount.client()
+    os.kill(crashed, signal.SIGSEGV)
+    successor = until(lambda: set(mount.clients()) - {crashed}).pop()
+    os.statvfs(mount.path)
+    return crashed, successor
 
 
 def check_unharmed(there: str) -> None:
@@ -54,20 +64,55 @@ def stray_thread(_: Lab) -> None:
     with watching(before=preloaded()) as (mount, there):
         hold_removal(there)
         os.mkdir("marks/anonymous")
-        crashed = mount.client()
-        os.kill(crashed, signal.SIGSEGV)
-        successor = until(lambda: set(mount.clients()) - {crashed}).pop()
-        os.statvfs(mount.path)
+        crashed, successor = crash_beside_held_call(mount)
         # The mark passes from ledger to ledger.
         time.sleep(0.6)  # the guard gives up on clients that die at once
         os.kill(successor, signal.SIGKILL)
         until(lambda: set(mount.clients()) - {crashed, successor})
         os.statvfs(mount.path)
-        error = release_removal()
+        error = release_call()
         check_unharmed(there)
         assert error in (errno.EPERM, errno.ENOMEM)
         catch_up(mount.path, there)
         check_unharmed(there)
+
+
+def hold_walk(here: str, there: str) -> list[str]:
+    """Moves directories from old to new, until the client must rename one of them in its kernel
+    (fuse/nodes/walk.h). Leaves it before that call, and returns their names."""
+    sh(f"mkdir marks/hold; cd {there}; mkdir -p old new busy/empty full/of")
+    is_held = Path("marks/held").exists
+
+    def take_rename_lock() -> None:
+        while not is_held():
+            with suppress(OSError):
+                os.rename(f"{here}/busy/empty", f"{here}/full")
+
+    (renamer := threading.Thread(target=take_rename_lock, daemon=True)).start()
+    names: list[str] = []
+    deadline = time.monotonic() + 60
+    while not is_held():
+        assert time.monotonic() < deadline
+        names.append(name := f"d{next(NUMBERS)}")
+        os.mkdir(f"{there}/old/{name}")
+        os.stat(f"{here}/old/{name}")
+        os.rename(f"{there}/old/{name}", f"{there}/new/{name}")
+    renamer.join()
+    return names
+
+
+def stray_walk(_: Lab) -> None:
+    """The rename that follows a moved directory succeeds in its own client, and in no successor."""
+    with watching("noinotify", preloaded()) as (mount, there):
+        hold_walk(mount.path, there)
+        assert release_call() == 0
+        names = hold_walk(mount.path, there)
+        crash_beside_held_call(mount)
+        for name in names:  # the cluster would now accept the rename
+            sh(f"cd {there}; mv new/{name} .; mkdir old/{name}; sync old")
+        error = release_call()
+        assert changes_by_watcher(there) == []
+        assert error in (errno.EPERM, errno.ENOMEM)
 
 
 def handover(_: Lab) -> None:

@@ -2,6 +2,7 @@
 """The events that watchers get, and what replays must leave alone."""
 import ctypes
 import errno
+import json
 import mmap
 import os
 import shutil
@@ -10,6 +11,7 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from typing import Any
 
 from hosts import KEY, catch_up, changes_by_watcher, new_directory, watching
 from lab import Lab, sh, until
@@ -111,6 +113,24 @@ def programs_run(_: Lab) -> None:
                 subprocess.run([f"{mount.path}/{number}"], check=True)
 
 
+def watch_report(mount: Mount) -> dict[str, Any]:
+    clients = json.loads(sh("lumeofs client list --json"))["items"]
+    client, = (one for one in clients if one["mount"] == os.path.abspath(mount.path))
+    return dict(client["inotify"])
+
+
+def behind(lab: Lab) -> None:
+    """A mount whose replay is stalled is reported, until it has caught up."""
+    with watching(before=preloaded()) as (mount, there):
+        assert "INOTIFY_BEHIND" not in lab.problems()
+        with late(mount, there):
+            until(lambda: sh("lumeofs status", f"INOTIFY_BEHIND.*{mount.path} .* s late", None))
+            assert watch_report(mount)["lag_ms"] >= 10_000
+            sh("lumeofs client list", "INOTIFY_LAG")
+        until(lambda: watch_report(mount)["lag_ms"] == 0)
+        until(lambda: "INOTIFY_BEHIND" not in lab.problems())
+
+
 def other_changes(lab: Lab) -> None:
     """An exchange, the trash, a gap, and a change of leader."""
     with watching() as (mount, there), Watcher(mount.path, ["."]) as watcher:
@@ -139,9 +159,11 @@ def other_changes(lab: Lab) -> None:
         lab.wait_until_stable(3)
 
         sh(f"lumeofs changes keep 0; mkdir {there}/unrecorded")
-        until(lambda: "INOTIFY_BEHIND" in lab.problems())
+        until(lambda: sh("lumeofs status", "INOTIFY_BEHIND.* the change log is off", None))
         sh("lumeofs changes keep 1h")
         watcher.until("ATTRIB", "")
+        until(lambda: sh("lumeofs status", "INOTIFY_BEHIND.* missed inotify events", None))
+        assert watch_report(mount)["gaps"] > 0
 
 
 def options(_: Lab) -> None:
