@@ -328,6 +328,10 @@ void OpenFiles::create(const Caller& caller,
     op.nameless = (flags & OpenMode::kNameless) != 0;
     op.exclusive = (flags & OpenMode::kExclusive) != 0;
     op.open_flags = wants_write(flags) ? kOpenWrite : kOpen;
+    // Its lease ends in this batch of the log. A batch of its own would delay the next fsync.
+    const InodePtr previous = std::exchange(last_synced_, {}).lock();
+    if (previous && previous->lease.writes() && !previous->opens.wanted())
+        leases_.wind_down(previous);
     inodes_.begin_create();
     changes_.carry_out(caller, std::move(op), [=, this](const MetaAnswer& answer) {
         const InodeId ino{answer.reply.attr ? answer.reply.attr->ino : 0};
@@ -446,7 +450,10 @@ void OpenFiles::close(const InodePtr& inode, bool may_linger) {
         // A log that is opened for each line is written back once per kLinger.
         if (may_linger && inode->opens.reopened) return linger(inode);
         // A stat or an open just after the close would wait for the commit that ends the lease.
-        if (may_linger && !inode->dirty() && !inode->lease.shared()) return linger(inode);
+        if (may_linger && !inode->dirty() && !inode->lease.shared()) {
+            if (inode->unwritten.goes_with_names()) last_synced_ = inode;
+            return linger(inode);
+        }
         if (may_linger && !inode->held->ends_with_commit() && flusher_.send_ahead(inode)) return;
         return leases_.wind_down(inode);
     }

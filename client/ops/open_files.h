@@ -116,6 +116,7 @@ private:
     Nanos series_until_ = 0;                    // a close before then continues a series
     std::multimap<Nanos, InodePtr> lingering_;  // by when the leader is told of the close
     std::vector<InodePtr> to_release_;          // gathered for one Release
+    std::weak_ptr<Inode> last_synced_;          // lingers until the next creation at most
     bool gathering_ = false;
     Timer timer_;
 };

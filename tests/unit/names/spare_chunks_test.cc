@@ -76,6 +76,19 @@ TEST_CASE("spare chunks: a series of synced files uses them, and leaves none beh
     }
 }
 
+TEST_CASE("spare chunks: in a new directory, a slow series takes two commits for each file") {
+    Series series;
+    series.dir = series.writer.mkdir(kRootInode, "new")->ino;
+    series.add(3);
+    const uint64_t before = series.cluster.traffic.mutations;
+    for (int i = 0; i < 20; ++i) {
+        series.cluster.run_for(60 * kMillisecond);
+        series.add();
+    }
+    CHECK(series.cluster.traffic.mutations - before == 2 * 20);
+    series.verify();
+}
+
 TEST_CASE("spare chunks: single files get none") {
     Series series;
     for (int i = 0; i < 4; ++i) {
