@@ -25,7 +25,9 @@ def prepare_runtime():
     sh(f"chmod 755 .; mkdir runtime host; mount --bind {BUILD}/bin /usr/local/bin")
     if is_mounted("/sys/fs/cgroup/unified"):  # crun wants one hierarchy, in our namespace
         sh("mount --bind /sys/fs/cgroup/unified /sys/fs/cgroup")
-    Path("runtime/crun").write_text(f"""#!/bin/sh
+    # crun gives its standard input to the container's root, so that must not be the host's device.
+    Path("runtime/crun").write_text(f"""#!/bin/bash
+        exec < <(:)
         exec {shutil.which("crun")} --cgroup-manager=disabled --root {os.getcwd()}/runtime/run "$@"
         """, encoding="utf-8")
     os.chmod("runtime/crun", 0o755)
