@@ -66,13 +66,21 @@ def session_that_is_not_awaited():
     session = (CLUSTER / "dormant-session").read_text()
 
     def others():
-        return [one for one in fields("client list", "id", "state")
-                if one != {"id": session, "state": "dormant"}]
+        return [one for one in query("client list")["items"]
+                if (one["id"], one["state"]) != (session, "dormant")
+                and not one["mount"].endswith("/confirming")]
 
     until(lambda: not others())
     awaited = others()
     assert f"session {session} does not respond" not in (CLUSTER / "serving.log").read_text()
     return {"listed": awaited, "evicted": fields(f"client evict {session}", "state")}
+
+
+def mount_that_has_confirmed():
+    """Without its directive, the stop would wait for this mount."""
+    assert "/confirming" not in str(query("api GET /cluster/stop")["waiting_for"])
+    return [one["key"] for one in query("client list")["items"]
+            if one["mount"].endswith("/confirming")]
 
 
 def epochs_after_adoption():
@@ -101,6 +109,7 @@ EFFECTS = {
         "exports": lambda: fields("export list", "network", "path", "access", "squash"),
         "host": host_at_another_address,
         "cluster_stop": lambda: query("api GET /cluster/stop")["since_at"],
+        "stop_confirmed": mount_that_has_confirmed,
         "tree_job": lambda: fields("job list", "kind", "state", "path", "done", "started_at"),
         "gateway": lambda: fields("gateway list", "host", "url"),
         "snapshot_lock": lambda: fields("snapshot list /locked", "name", "locked_until_at"),
@@ -217,10 +226,8 @@ def order_servers():
     cli("key rotate")
 
 
-@contextmanager
-def stalled_client(name, *directory):
-    """A mount that has stopped with a lock and unwritten data. Yields its process and session.
-    In `directory`, it also has an unlinked open file, an incomplete one and borrowed inodes."""
+def start_client(name):
+    """Mounts at `name`, and returns the client's process."""
     os.mkdir(name)
     # Another mount with the same key would tell the leader when this client has exited.
     cli(f"token create --name {name} --root >{CLUSTER}/{name}.key")
@@ -228,7 +235,14 @@ def stalled_client(name, *directory):
     guard = subprocess.Popen(["lumeofs-fuse", "127.0.0.1:19001", name, "-f", "-o",
                               f"norestart,key_file={CLUSTER}/{name}.key"])
     until(lambda: os.path.ismount(name))
-    client = int(sh(f"pgrep -P {guard.pid}"))
+    return int(sh(f"pgrep -P {guard.pid}"))
+
+
+@contextmanager
+def stalled_client(name, *directory):
+    """A mount that has stopped with a lock and unwritten data. Yields its process and session.
+    In `directory`, it also has an unlinked open file, an incomplete one and borrowed inodes."""
+    client = start_client(name)
     writer = subprocess.Popen([sys.executable, "-c", WRITE_AND_STOP_CLIENT, name, str(client),
                                *directory], stdout=subprocess.PIPE)
     writer.stdout.readline()
@@ -317,8 +331,13 @@ def store_states(release):
     cli("node maintenance datanode-3 --hours 5")
     cli("synceronly on")
     sh(f"umount {MOUNT}")
+    confirming = start_client("confirming") if format_of(release) >= 4 else None
     if format_of(release) >= 3:  # `cluster stop` would wait for the dormant writer
         cli("""api POST /cluster/stop '{"enable": true}'""")
+    if confirming:
+        until(mount_that_has_confirmed)
+        os.kill(confirming, signal.SIGKILL)
+        sh("umount --internal-only --no-canonicalize --lazy $PWD/confirming")
     cli("dev stop metad1")
     # The chunkds have seen a later term than this copy has.
     sh(f"mv {DATA_DIR} {STATES}/serving; mv old {DATA_DIR}")
