@@ -118,8 +118,7 @@ TEST_CASE("a key is revoked under writes, while each daemon in turn dies at each
         const Nanos step = static_cast<Nanos>(run / 7 * (run / 7)) * kMillisecond;
         c.world.at(c.now() + kMillisecond + step, [&] { c.servers().crash(victim, true); });
         c.world.at(c.now() + kSecond, [&] { c.servers().start(victim); });
-        while (!c.order({"DELETE", "/tokens/" + std::to_string(key.id)}).is_ok()) {
-        }
+        REQUIRE(c.order({"DELETE", "/tokens/" + std::to_string(key.id)}).error_text() == "");
         const Nanos revoked = c.now();
         const HandleId handle = reader->open(writer.ino, 0)->handle;
         const Bytes first = *reader->read(handle, 0, Scribbler::kSize);
