@@ -17,6 +17,7 @@
 #include "common/admin/admin_client.h"
 #include "common/base/words.h"
 #include "common/env/daemon.h"
+#include "common/wire/command_session.h"
 
 namespace lumeofs::cli {
 namespace {
@@ -257,7 +258,7 @@ Status give_root_to_user(const Place& place) {
     if (geteuid() == 0) return ok_status();
     client::ClientOptions options;
     options.metads = metads_of(place.shape);
-    options.mount_path = "lumeofs";
+    options.mount_path = wire::kCommandClient;
     client::RemoteFs fs(admin_key(place.dir, place.shape));
     LFS_TRY(fs.connect(options));
     return fs.claim_empty_root();

@@ -387,7 +387,7 @@ Result<RemoteFs::Cloned> clone_directory(RemoteFs& fs,
 Status open_session(Call& call, RemoteFs& fs) {
     client::ClientOptions options;
     options.metads = call.admin().metads();
-    options.mount_path = "lumeofs";
+    options.mount_path = wire::kCommandClient;
     options.volume = call["volume"].text();
     if (!call["local"].is_null()) options.clone_min = 1;  // an upload replaces data in one step
     // Only a caller whose rights need no check is answered from memory: the clone of a tree.

@@ -8,6 +8,7 @@
 
 #include "cli/call.h"
 #include "client/remote/remote_fs.h"
+#include "common/wire/command_session.h"
 
 namespace lumeofs::cli {
 

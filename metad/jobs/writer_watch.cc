@@ -79,7 +79,7 @@ void WriterWatch::inspect_leases() {
 
 std::optional<WriterWatch::Verdict> WriterWatch::verdict(const LiveSession& session) const {
     if (!sessions_.dormant().is_asleep(session.id)) return std::nullopt;
-    if (sessions_.orphans().processes().has_exited(session.id)) return Verdict::idle;
+    if (sessions_.orphans().processes().is_expendable(session.id)) return Verdict::idle;
     if (record::StopConfirmation::exists(leader_.records(), session.id)) return Verdict::idle;
     const Watched& watched = watched_.at(session.id);
     if (watched.remounted_at && *watched.remounted_at >= session.last_renewed) return Verdict::idle;
@@ -130,7 +130,7 @@ void WriterWatch::update_notes() {
 
 std::vector<const LiveSession*> WriterWatch::dormant_at_risk() const {
     const auto is_idle = [this](const LiveSession& session) {
-        if (sessions_.orphans().processes().has_exited(session.id)) return true;
+        if (sessions_.orphans().processes().is_expendable(session.id)) return true;
         if (record::StopConfirmation::exists(leader_.records(), session.id)) return true;
         const auto watched = watched_.find(session.id);
         if (watched == watched_.end() || session.outage.was_writing) return false;

@@ -10,6 +10,7 @@
 #include "common/base/checksum.h"
 #include "common/base/log.h"
 #include "common/base/words.h"
+#include "common/wire/command_session.h"
 
 namespace lumeofs::metad {
 
@@ -73,6 +74,11 @@ void ClientProcesses::renewed(SessionId witness, const wire::RenewT& op, wire::M
 bool ClientProcesses::has_exited(SessionId id) const {
     const auto found = processes_.find(id);
     return found != processes_.end() && found->second.exited;
+}
+
+bool ClientProcesses::is_expendable(SessionId id) const {
+    const auto row = leader_.state.session(id);
+    return has_exited(id) || (row && row->mount == wire::kCommandClient);
 }
 
 void ClientProcesses::tick() {

@@ -25,6 +25,8 @@ public:
     void attached(const LiveSession& session, const wire::ClientProcessT* process);
     void renewed(SessionId witness, const wire::RenewT& op, wire::MetaReplyT* reply);
     bool has_exited(SessionId id) const;
+    // Of a dormant session: no program can still rely on changes that it has not written.
+    bool is_expendable(SessionId id) const;
     void tick();  // every beat
 
 private:

@@ -6,6 +6,7 @@
 
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "common/wire/command_session.h"
 #include "common/wire/gateway_session.h"
 #include "metad/namespace/records/write_fence.h"
 #include "metad/sessions/conflicts.h"
@@ -211,6 +212,7 @@ Status DormantSessions::end_if_dormant(const SessionRow& row, const std::string&
     const LiveSession* session =
         parked_.contains(id) ? &parked_.at(id) : clients_.sessions.active(id);
     if (session && (!session->known || session->outage.was_writing) &&
+        row.mount != wire::kCommandClient &&
         !record::StopConfirmation::exists(leader_.records(), id)) {
         return Status(Errc::notempty,
                       fmt::format("{}:{} does not respond and may have unwritten changes. If it is "

@@ -124,7 +124,8 @@ void list_own_mounts(Office& at, const ApiRequest&, const ApiDone& done) {
     const auto judge = [&](const LiveSession& session, bool is_dormant) {
         const bool has_confirmed = stop && has_confirmed_stop(leader, session);
         if (session.ending || (has_confirmed && session.stop.can_confirm)) return;
-        if (is_dormant && (!stop || service.orphans().processes().has_exited(session.id))) return;
+        if (is_dormant && (!stop || service.orphans().processes().is_expendable(session.id)))
+            return;
         const auto row = leader.state.session(session.id);
         // These acknowledge only durable changes, and last as long as the servers.
         if (!row || row->mount == "lumeofs-http" || row->mount == "lumeofs-mirror") return;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Servers whose hosts shut down, and `lumeofs cluster stop`.
 #include "client/mount.h"
+#include "common/wire/command_session.h"
+#include "metad/sessions/session_service.h"
 #include "tests/unit/health/site.h"
 
 namespace lumeofs::client_test {
@@ -131,6 +133,26 @@ TEST_CASE("shutdown: a stopped cluster has all writes, and takes no more until i
         CHECK((*truncated)->is_ok());
         CHECK(writer->fsync(file.handle).is_ok());
     }
+}
+
+TEST_CASE("shutdown: an interrupted command delays a stop only until it is dormant") {
+    ShutdownSite site;
+    ClientOptions options;
+    options.mount_path = wire::kCommandClient;
+    TestClient command(site, site.last_client, options);
+    command.start();
+    REQUIRE(command.write(command.create("file")->handle, 0, pattern(1, 100'000)).is_ok());
+    site.run_for(2 * kBeat);
+    const SessionId id{command.vfs->status().session};
+    command.cut_off();
+    SUBCASE("under the same leader") {}
+    SUBCASE("after a failover") { site.change_leader(); }
+    site.run_for(kSessionTimeout + 10 * kSecond);
+    CHECK(!site.reports("_DORMANT"));
+    site.stop_and_drain();
+    const metad::LeaderParts parts = *site.leading().service().leadership();
+    CHECK(parts.sessions.dormant().end_if_dormant(*parts.leader.state.session(id), "").code() ==
+          Errc::unavailable);
 }
 
 TEST_CASE("shutdown: a stop is incomplete while a writer is unreachable") {
