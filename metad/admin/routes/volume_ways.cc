@@ -6,6 +6,7 @@
 #include "metad/admin/admin_service.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/tree_orders.h"
+#include "metad/namespace/command_time.h"
 #include "metad/namespace/records/nodes.h"
 #include "metad/service/cluster_follower.h"
 
@@ -109,7 +110,10 @@ Json share_of(const Leader& leader) {
         resting.emplace_back(order.node.value);
     for (const auto& [wanted, chunks] : leader.chunkds.class_moves.waiting)
         off_class.push_back({{"class", wanted.text()}, {"chunks", chunks}});
-    const auto locks = leader.state.snapshot_locks(leader.state.last_now_ns());
+    // Locks end also while a volume commits nothing, but not by a large step of the clock.
+    const Nanos applied = leader.state.last_now_ns();
+    const auto locks = leader.state.snapshot_locks(
+        std::clamp(leader.loop.wall_now(), applied, applied + kTimeStepFollowed));
     const Totals totals = leader.state.totals();
     const Sums trash = leader.state.in_trash();
     return {{"leader", leader.settings.self.value},

@@ -78,6 +78,17 @@ Result<std::vector<NodeId>> hosts_named(Office& at, const VolumeMap& map, const 
                     named.size() == 1 ? "one is" : fmt::format("{} are", named.size())));
 }
 
+// A new replica would use up the reserve with which a full metad can still delete files.
+Status check_room(const Leader& leader, const Volume& before, const Volume& after) {
+    for (const auto& member : leader.consensus.status().members) {
+        if (!member.disk_full || before.wants(member.node) || !after.wants(member.node)) continue;
+        return Status(Errc::nospc,
+                      fmt::format("the disk of {} is full: add space, or name other metads",
+                                  metad_name(member.node)));
+    }
+    return {};
+}
+
 // The states of the manuals' shards.
 std::string_view replica_state(const VolumeFacts& one, NodeId node) {
     const std::vector<Seat> seats = one.seats();
@@ -295,6 +306,7 @@ void create_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
             return Status(
                 Errc::again,
                 "too few of the metadata servers that host volumes respond: see `lumeofs raft`");
+        LFS_TRY(check_room(at.leader, {}, volume));
         return change_of(volume, name + " is made on " + names_of(volume.wanted));
     };
     const auto found = [=, &at](const Result<wire::MapChangeT>& made) {
@@ -319,8 +331,10 @@ void rename_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
 void move_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
     change_volume(
         at, request, 202, done, [=, &at](const VolumeMap& map) -> Result<wire::MapChangeT> {
-            LFS_ASSIGN(Volume volume, volume_to_change(map, request.subject));
+            LFS_ASSIGN(const Volume before, volume_to_change(map, request.subject));
+            Volume volume = before;
             LFS_ASSIGN(volume.wanted, hosts_named(at, map, request.arguments["to"].text()));
+            LFS_TRY(check_room(at.leader, before, volume));
             volume.settled = false;
             return change_of(volume, volume.name + " moves to " + names_of(volume.wanted));
         });

@@ -192,6 +192,34 @@ TEST_CASE("deleting a volume waits for a session that is closing") {
     CHECK(site.order({"DELETE", "/volumes/v1"}).error_text() == "");
 }
 
+TEST_CASE("an idle volume can be deleted once the lock of its snapshot has ended") {
+    Site site(1, 3, 1);
+    const Json snapshot = {{"volume", "v1"}, {"path", "/"}, {"name", "safe"}, {"lock", "2m"}};
+    REQUIRE(site.order({"POST", "/snapshots/locked", snapshot}).error_text() == "");
+    CHECK(site.order({"DELETE", "/volumes/v1", {{"files", 1}}}).status == 403);
+    SUBCASE("by its time") { site.run_for(2 * kMinute + kSecond); }
+    SUBCASE("and not by a clock that jumps ahead") {
+        const Json longer = {{"volume", "v1"}, {"path", "/"}, {"name", "safe"}, {"lock", "1h"}};
+        REQUIRE(site.order({"POST", "/snapshots/lock", longer}).is_ok());
+        site.servers().metad(0).skew.wall_offset += 400 * kDay;
+        CHECK(site.order({"DELETE", "/volumes/v1", {{"files", 1}}}).status == 403);
+        return;
+    }
+    CHECK(site.order({"DELETE", "/volumes/v1", {{"files", 1}}}).error_text() == "");
+}
+
+TEST_CASE("no volume is created from the reserve of full metadata disks") {
+    Site site(3, 3);
+    site.fill_metads();
+    REQUIRE(site.eventually([&] { return site.reports("METADATA_FULL"); }));
+    CHECK(site.order({"POST", "/volumes", {{"name", "v"}}}).error_text().find("is full") !=
+          std::string::npos);
+    CHECK(site.get("/volumes")["items"].items().size() == 1);
+    site.empty_disks();
+    REQUIRE(site.eventually([&] { return !site.reports("METADATA_"); }));
+    create_on(site, "master-1,master-2,master-3");
+}
+
 TEST_CASE("volumes on different metads share a chunkd's repair budget") {
     constexpr uint32_t kVolumes = 5;
     Site site(3, 3, kVolumes);
