@@ -170,6 +170,14 @@ Status Porter::check(const Hello& caller) {
         return &deciding == key ? force : force.with_context("the issuer of " + name_of(*key));
     }
     if (id == auth::kFirstAdmin && state_.credentials().empty()) return {};
+    if (state_.cluster().generation != 0) {
+        return Status(
+            Errc::acces,
+            fmt::format("unknown key {}: the metadata was restored to a state without it. "
+                        "Create a new one with `lumeofs token create`, and join again "
+                        "(BACKUP.md)",
+                        id));
+    }
     return Status(Errc::acces,
                   fmt::format("unknown key {}. Create one: lumeofs token create. If the metads "
                               "started on empty disks, mount theirs, or restore them (BACKUP.md)",
@@ -189,7 +197,8 @@ Status Porter::admit(const Hello& caller, const std::string& address) {
         }
         if (log.leader && log.applied >= log.last) return refusal;
         return Status(Errc::not_leader,
-                      "it cannot check this key until it has caught up with a leader");
+                      fmt::format("it has not caught up with a leader, and so far finds: {}",
+                                  refusal.text()));
     }
     if (caller.role == Role::chunkd) keys_.refused_chunkds.erase(caller.node);
     const auto has_caller = [&address](const std::string& text) {
