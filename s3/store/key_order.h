@@ -5,8 +5,9 @@
 // The leader sorts by the bytes of names. That is the same order, except for a *late* name: one
 // whose key has a character from U+10FE80 on, such as the stand-in of an invalid byte
 // (common/base/text.h). It belongs behind all others that share the part before that character.
-// So late entries are held back. A start behind a non-ASCII character may skip some of them, and
-// the skipped range is searched once the listing reaches their place.
+// So late entries are held back until no unread name can come before them. A start behind a
+// non-ASCII character may skip some of them, and the skipped range is searched once the listing
+// reaches their place.
 // Does no I/O of its own; thread-compatible.
 #pragma once
 
@@ -44,7 +45,8 @@ private:
     };
     void skip_to_least();
     void hold(std::string key, client::FoundEntry entry);
-    Status search(const std::string& prefix, Range range);
+    Status search(Range range);
+    bool may_follow_unread(const std::string& key) const;
     const std::string* first_key() const;
     Entry take_first();
 

@@ -33,8 +33,19 @@ struct SortedDirectory {
 };
 
 std::string random_name(Prng& random) {
-    constexpr const char* kPieces[] = {
-        "a", "-", "é", "日", "한", "\xe9", "\xe6\x97", "\x80", "\xff", "\U0010fee9", "\U0010ffff"};
+    constexpr const char* kPieces[] = {"a",
+                                       "-",
+                                       "é",
+                                       "日",
+                                       "한",
+                                       "\xe9",
+                                       "\xe6\x97",
+                                       "\x80",
+                                       "\xff",
+                                       "\U0010fee9",
+                                       "\U0010ffff",
+                                       "\xf4",
+                                       "\U0010ff00"};
     std::string name;
     for (uint64_t left = random.between(1, 4); left > 0; --left)
         name += kPieces[random.below(std::size(kPieces))];
@@ -84,6 +95,28 @@ TEST_CASE("key order: a page in the middle of valid names reads no earlier ones"
     for (int number = 1'500; number < 1'510; ++number)
         REQUIRE(order.next("日本1500")->value().key == "日本" + std::to_string(number));
     CHECK(directory.requests == 1);
+}
+
+TEST_CASE("key order: names that are not UTF-8 are read a few times, however many there are") {
+    constexpr size_t kNames = 2'000, kPage = 20;
+    for (const auto& [before, after] : {std::pair{"caf\xe9 ", ""},
+                                        {"", " caf\xe9"},
+                                        {"m\xfcller ", "\xe4"},
+                                        {"\xf4\xee\xf2\xee ", ""}}) {
+        CAPTURE(bytes_to_unicode(std::string(before) + after));
+        SortedDirectory directory;
+        for (size_t number = 0; number < kNames; ++number)
+            directory.sort_keys.insert(before + std::to_string(number) + after);
+        std::optional<KeyOrder> order;
+        std::string least;
+        size_t count = 0;
+        for (const std::string& name : directory.sort_keys) {
+            if (count++ % (5 * kPage) == 0) order.emplace(directory.reader(kPage), kPage);
+            REQUIRE(order->next(least)->value().key == bytes_to_unicode(name));
+            least = bytes_to_unicode(name) + '\0';
+        }
+        CHECK(directory.requests <= 4 * kNames / kPage);
+    }
 }
 
 }  // namespace
