@@ -136,9 +136,10 @@ MHD_Result on_request(void* context,
             server.stragglers.await(visit.socket);
         return send_reply(server, connection, std::move(reply));
     }
-    // Each piece of a long body has its own deadline.
-    if (visit.may_take_long) server.stragglers.forget(visit.socket);
+    server.stragglers.pause(visit.socket);
     visit.exchange->take(as_view({body, std::exchange(*size, 0)}));
+    server.stragglers.resume(visit.socket);
+    // Each piece of a long body has its own deadline.
     if (visit.may_take_long) server.stragglers.await(visit.socket);
     return MHD_YES;
 }

@@ -16,8 +16,11 @@ public:
 
     void await(int socket) {
         std::lock_guard lock(mutex_);
-        waited_[socket] = 0;
+        waited_[socket] = {};
     }
+    // The time until resume() is the server's, and does not count.
+    void pause(int socket) { set_paused(socket, true); }
+    void resume(int socket) { set_paused(socket, false); }
     // At the latest before it is closed.
     void forget(int socket) {
         std::lock_guard lock(mutex_);
@@ -25,14 +28,24 @@ public:
     }
     void a_second_has_passed() {
         std::lock_guard lock(mutex_);
-        for (auto& [socket, seconds] : waited_) {
-            if (++seconds > kSeconds) shutdown(socket, SHUT_RDWR);
+        for (auto& [socket, wait] : waited_) {
+            if (!wait.is_paused && ++wait.seconds > kSeconds) shutdown(socket, SHUT_RDWR);
         }
     }
 
 private:
+    struct Wait {
+        unsigned seconds = 0;
+        bool is_paused = false;
+    };
+    void set_paused(int socket, bool is_paused) {
+        std::lock_guard lock(mutex_);
+        if (const auto found = waited_.find(socket); found != waited_.end())
+            found->second.is_paused = is_paused;
+    }
+
     std::mutex mutex_;
-    std::map<int, unsigned> waited_;
+    std::map<int, Wait> waited_;
 };
 
 }  // namespace lumeofs::http

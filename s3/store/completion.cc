@@ -24,7 +24,6 @@ public:
                            const Condition& condition,
                            const DescribeObject& describe) {
         LFS_ASSIGN(stored_, upload_.read_parts(0, SIZE_MAX));
-        LFS_ASSIGN(data_, upload_.find_data());
         ObjectInfo object{.key = upload_.info.key, .headers = upload_.info.headers};
         for (const PartInfo& part : wanted) {
             LFS_TRY(choose(part));
@@ -53,8 +52,7 @@ private:
     Status choose(const PartInfo& wanted) {
         const auto found = stored_.finished.find(wanted.number);
         const StoredPart* part = found == stored_.finished.end() ? nullptr : &found->second;
-        if (!part || part->info.etag != wanted.etag ||
-            (part->data && (!data_ || data_->attr.ino != part->data))) {
+        if (!part || part->info.etag != wanted.etag) {
             return failure(Fault::invalid_part,
                            fmt::format("Part {} is missing or has another ETag.", wanted.number));
         }
@@ -65,7 +63,7 @@ private:
         }
         chosen_.push_back(part->info);
         path_.limit_mode(part->widest_mode);
-        const FoundEntry* file = part->data ? &*data_ : &part->entry;
+        const FoundEntry* file = part->data ? &*stored_.data : &part->entry;
         if (extents_.empty() || extents_.back().file != file ||
             extents_.back().range.end() != part->offset)
             extents_.push_back({file, {part->offset, 0}});
@@ -75,11 +73,12 @@ private:
 
     bool is_in_place(uint32_t widest_mode) const {
         const Extent& first = extents_.front();
-        return data_ && extents_.size() == 1 && first.file == &*data_ && first.range.offset == 0 &&
-               first.range.length == data_->attr.size && stored_.claims == 0 &&
+        const std::optional<FoundEntry>& data = stored_.data;
+        return data && extents_.size() == 1 && first.file == &*data && first.range.offset == 0 &&
+               first.range.length == data->attr.size && stored_.claims == 0 &&
                stored_.finished.size() == chosen_.size() &&
-               (data_->attr.mode & 0777 & ~widest_mode) == 0 &&
-               (data_->attr.flags & (InodeFlags::kMayLackData | InodeFlags::kLostData)) == 0;
+               (data->attr.mode & 0777 & ~widest_mode) == 0 &&
+               (data->attr.flags & (InodeFlags::kMayLackData | InodeFlags::kLostData)) == 0;
     }
 
     Status join(const OpenFile& target) const {
@@ -95,7 +94,6 @@ private:
     const Upload upload_;
     KeyPath& path_;
     StoredParts stored_;
-    std::optional<FoundEntry> data_;
     std::vector<PartInfo> chosen_;
     std::vector<Extent> extents_;
 };

@@ -133,10 +133,15 @@ Result<StoredParts> Upload::read_parts(uint32_t after, size_t count) const {
                               .prefix = std::string(kPartPrefix),
                               .from = part_file_name(after + 1),
                               .label_bytes = kPartLabelBytes};
+    bool has_looked_for_data = false;
     while (parts.finished.size() < count) {
         LFS_ASSIGN(const client::SortedPage page, entries(fs).read_sorted(range));
         for (const FoundEntry& entry : page.entries) {
-            if (const std::optional<StoredPart> part = finished_part(entry)) {
+            const std::optional<StoredPart> part = finished_part(entry);
+            if (part && part->data && !std::exchange(has_looked_for_data, true)) {
+                LFS_ASSIGN(parts.data, find_data());
+            }
+            if (part && (!part->data || (parts.data && parts.data->attr.ino == part->data))) {
                 parts.finished.emplace(part->info.number, *part);
             } else {
                 ++parts.claims;

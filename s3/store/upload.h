@@ -39,7 +39,8 @@ struct StoredPart {
 };
 struct StoredParts {
     std::map<uint32_t, StoredPart> finished;
-    size_t claims = 0;
+    size_t claims = 0;               // and parts whose slots are gone, as in a copy of the bucket
+    std::optional<FoundEntry> data;  // if a finished part is in a slot
 };
 
 struct Upload {
