@@ -426,7 +426,8 @@ inline constexpr ProblemKind kProblemKinds[] = {
      Severity::warning,
      Concern::advice,
      "The last rollback failed, or skipped files that clients changed while it ran.",
-     "The tree is partly rolled back. A before-rollback snapshot has its earlier state.",
+     "If the tree has changed, it is partly rolled back, and a before-rollback snapshot has its "
+     "earlier state.",
      "`lumeofs snapshot rollback` shows the details. Fix the cause and repeat the rollback, or "
      "accept the tree as it is with --cancel."},
     {"KEY_EXPIRING",
