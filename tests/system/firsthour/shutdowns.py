@@ -117,7 +117,8 @@ def the_cluster_stops_and_returns_late(site):
         one.soon("journalctl -b -u srv-fstab.mount | grep -c 'Mounting timed out'", "^[2-9]")
         two.boot()
         one.soon("seq 9999 | cmp - /srv/fstab/held")
-        one.soon("""lumeofs nodes --json | jq -r '.items[] | select(.running or .state == "online").id' | xargs""",
+        one.soon("""lumeofs nodes --json |
+                    jq -r '.items[] | select(.running or .state == "online").id' | xargs""",
                  "^master-1 master-2 datanode-1 datanode-2$")
         one.sh("lumeofs cluster start --timeout 1s", "not running: master-3, datanode-3", 1)
         three.boot()
