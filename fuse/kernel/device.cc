@@ -114,7 +114,11 @@ bool opens_for_writing(const fuse_in_header& request, size_t size) {
 RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags) {
     RawFacts facts;
     facts.statx = request.opcode == kStatx;
-    if (request.opcode == kTmpfile) request.opcode = FUSE_CREATE;  // its flags say the rest
+    if (request.opcode == kTmpfile && arguments_of<fuse_create_in>(request, size)) {
+        request.opcode = FUSE_CREATE;
+        // Callers inside the kernel, such as overlayfs, do not set it.
+        reinterpret_cast<fuse_create_in*>(&request + 1)->flags |= O_TMPFILE;
+    }
     if (facts.statx) request.opcode = FUSE_GETATTR;
     const auto* set = arguments_of<fuse_setattr_in>(request, size);
     if (request.opcode == FUSE_SETATTR && set)

@@ -51,6 +51,15 @@ InitFlags offering(uint32_t flags, uint32_t flags2) {
 
 }  // namespace
 
+TEST_CASE("the temporary file of overlayfs is created without a name") {
+    constexpr uint32_t kTmpfile = 51;
+    RawRequest<fuse_create_in> request;
+    request.arguments.flags = O_WRONLY;
+    request.read(kTmpfile, 2);
+    CHECK(request.header.opcode == FUSE_CREATE);
+    CHECK(request.arguments.flags == (O_WRONLY | O_TMPFILE));
+}
+
 TEST_CASE("a resent change may have run, and a resent query is served") {
     RawRequest<fuse_open_in> request;
     for (const uint32_t opcode :
