@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -25,6 +26,7 @@ bool is_of_living_thread(const OwnedFd& directory) {
 GroupLookup::GroupLookup(Loop& loop, bool may_use_pidfds)
     : loop_(loop),
       uses_pidfds_(may_use_pidfds && group_id_by_pidfd(open_thread_pidfd(gettid())).has_value()),
+      recent_max_(std::min(kRecentThreads, static_cast<size_t>(sysconf(_SC_OPEN_MAX)) / 32)),
       reader_(make_io_threads(loop, 1)) {
     reader_->limit_waits(kSecond, nullptr);
 }
@@ -68,7 +70,7 @@ const GroupLookup::Thread* GroupLookup::cached(pid_t thread) {
 }
 
 const GroupLookup::Thread& GroupLookup::remember(pid_t thread, Thread entry) {
-    if (recent_.size() >= kRecentThreads) older_ = std::exchange(recent_, {});
+    if (recent_.size() >= recent_max_) older_ = std::exchange(recent_, {});
     return recent_.insert_or_assign(thread, std::move(entry)).first->second;
 }
 

@@ -47,6 +47,7 @@ private:
 
     Loop& loop_;
     const bool uses_pidfds_;
+    const size_t recent_max_;  // less under a low RLIMIT_NOFILE, or no connection could be made
     std::unordered_map<pid_t, Thread> recent_, older_;
     std::deque<std::function<void(uint64_t)>> waiting_;  // not in the jobs, which may outlive us
     const std::unique_ptr<IoWorkers> reader_;

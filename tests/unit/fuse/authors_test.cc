@@ -2,12 +2,14 @@
 // The control groups of callers, and the search for an author's processes, on this kernel.
 #include <doctest/doctest.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <csignal>
 #include <cstdlib>
+#include <filesystem>
 
 #include "common/env/await.h"
 #include "fuse/callers/author_search.h"
@@ -98,6 +100,28 @@ struct Authors {
     GroupLookup quickest{loop}, by_path{loop, false};
     TestGroup group, other;
 };
+
+TEST_CASE_FIXTURE(Authors, "the cache of groups takes a small share of a low descriptor limit") {
+    rlimit limit = {};
+    REQUIRE(getrlimit(RLIMIT_NOFILE, &limit) == 0);
+    const rlimit low = {128, limit.rlim_max};
+    REQUIRE(setrlimit(RLIMIT_NOFILE, &low) == 0);
+    auto lookup = std::make_unique<GroupLookup>(loop, false);
+    REQUIRE(setrlimit(RLIMIT_NOFILE, &limit) == 0);
+    const auto descriptors = [] {
+        return std::distance(std::filesystem::directory_iterator("/proc/self/fd"), {});
+    };
+    const auto before = descriptors();
+    for (int i = 0; i < 40; ++i) {
+        const pid_t child = fork();
+        REQUIRE(child >= 0);
+        if (child == 0) _exit(0);
+        await<uint64_t>(loop, [&](auto done) { lookup->find(child, done); });
+        waitpid(child, nullptr, 0);
+    }
+    CHECK(descriptors() - before <= 16);
+    loop.run_and_wait([&] { lookup.reset(); });
+}
 
 TEST_CASE("a group's directory is found only in a mount that is known to contain it") {
     const auto directory = [](const char* root, const char* path) {
