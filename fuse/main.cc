@@ -17,6 +17,7 @@
 #include <condition_variable>
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -378,12 +379,24 @@ void connect_to_session(Session* const& mounted, client::ClientOptions* options)
     };
 }
 
-int run(MountOptions options, GuardLink& guard, GuardPacket& start) {
-    const bool is_first = start.message.kind == GuardLink::Kind::start_first;
+// The client would wait for itself when it opens or writes a file in its own mount.
+void start_log(MountOptions& options) {
+    std::error_code unknown;
+    const std::string file =
+        std::filesystem::absolute(options.log.file, unknown).lexically_normal();
+    const bool is_in_mount =
+        options.log.file != "syslog:" && file.starts_with(options.mount_point + "/");
+    if (is_in_mount) options.log.file = "syslog:";
     init_log(options.log);
+    if (is_in_mount) LFS_LOG(warn, "the log file {} is in this mount; logging to syslog", file);
     // As for every file system, mount(8) says nothing when all goes well.
     if (!options.foreground && options.log.file.empty() && options.log.level == LogLevel::info)
         set_log_level(LogLevel::warn);
+}
+
+int run(MountOptions options, GuardLink& guard, GuardPacket& start) {
+    const bool is_first = start.message.kind == GuardLink::Kind::start_first;
+    start_log(options);
     if (!is_first) leave_starter(options, guard);
     raise_file_limit();
     const sigset_t signals = take_signals();

@@ -11,7 +11,10 @@
 #include <strings.h>
 
 #include <atomic>
+#include <cerrno>
 #include <cstdlib>
+#include <cstring>
+#include <filesystem>
 #include <iomanip>
 #include <memory>
 #include <mutex>
@@ -61,6 +64,15 @@ std::shared_ptr<spdlog::logger> make_logger(const LogOptions& options) {
     return logger;
 }
 
+// spdlog would throw. Sets errno.
+bool can_open(const std::string& file) {
+    if (file.empty() || file == "syslog:") return true;
+    std::error_code shown_by_fopen;
+    std::filesystem::create_directories(std::filesystem::path(file).parent_path(), shown_by_fopen);
+    FILE* opened = std::fopen(file.c_str(), "ae");
+    return opened != nullptr && std::fclose(opened) == 0;
+}
+
 // After escape_controls(), only quotes and backslashes are special in JSON.
 std::string json_quoted(const std::string& printable) {
     std::ostringstream out;
@@ -71,7 +83,17 @@ std::string json_quoted(const std::string& printable) {
 }  // namespace
 
 void init_log(const LogOptions& options) {
-    auto logger = make_logger(options);
+    LogOptions usable = options;
+    std::string failure;
+    if (!can_open(options.file)) {
+        failure = fmt::format("cannot open the log file {}: {}; logging to syslog",
+                              options.file,
+                              std::strerror(errno));
+        std::fprintf(stderr, "%s: %s\n", options.program.c_str(), failure.c_str());
+        usable.file = "syslog:";
+    }
+    auto logger = make_logger(usable);
+    if (!failure.empty()) logger->error(failure);
     std::lock_guard lock(state().mutex);
     state().options = options;
     state().logger = std::move(logger);
@@ -87,10 +109,7 @@ void reopen_log() {
         options = state().options;
     }
     if (options.file.empty() || options.file == "syslog:") return;
-    // The old file stays if no new one can be made.
-    FILE* file = std::fopen(options.file.c_str(), "ae");
-    if (file == nullptr) return;
-    std::fclose(file);
+    if (!can_open(options.file)) return;  // the old file stays
     options.level = static_cast<LogLevel>(g_level.load());
     init_log(options);
 }
