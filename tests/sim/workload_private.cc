@@ -260,7 +260,15 @@ void Actor::rename_name(const std::string& name) {
                 done();
             }));
     };
-    vfs().rename({}, home_, name, home_, to, 0, want_ok(renamed, {Errc::io}, refused));
+    // A file that was marked for lack of space refuses with that error, and `refused` is skipped.
+    client::Losses& losses = vfs().parts().losses();
+    const auto answered = [&losses,
+                           before = losses.counts().late_errors,
+                           next = want_ok(renamed, {Errc::io}, refused)](const Status& status) {
+        if (status.code() == Errc::nospc && losses.counts().late_errors != before) losses.accept(0);
+        next(status);
+    };
+    vfs().rename({}, home_, name, home_, to, 0, answered);
 }
 
 void Actor::unlink_name(const std::string& name) {
