@@ -319,9 +319,8 @@ void Mount::remember_paths() {
 }
 
 void Mount::sync_all(const Caller& caller, StatusDone done) {
-    pages.collect_all_stores([this, caller, done = std::move(done)](const Status& stores) {
-        const StatusDone synced = [=, this](const Status& rest) {
-            const Status first = rest.is_ok() ? stores : rest;
+    pages.collect_all_stores([this, caller, done = std::move(done)] {
+        const StatusDone synced = [=, this](const Status& first) {
             salvage.when_saved([=](const Status& saved) { done(first.is_ok() ? saved : first); });
         };
         flush_all([=, this] { changes.sync(caller, {}, synced); });

@@ -385,7 +385,7 @@ void Vfs::write(Caller caller,
     const WriteJob job{offset, std::move(data), way, as_opened ? opened_so : append == Append::yes};
     if (job.at_end)
         done = mount_->appends.begin(file->ino, way, {offset, job.data.size()}, std::move(done));
-    done = mount_->writer.track_pages(file->inode, way, std::move(done));
+    done = mount_->writer.track_pages(file, way, std::move(done));
     done = mount_->tracker.track<uint64_t>(caller, "write", file->ino, std::move(done));
     if (sync != Sync::none) {
         done = [=, this, done = std::move(done)](Result<uint64_t> written) {

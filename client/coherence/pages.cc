@@ -246,6 +246,7 @@ void Pages::advance(const InodePtr& inode) {
     if (inode->opens.mappers == 0) return ask_shared(inode);
     leases_.need_write(inode, [this, inode](const Status& status) {
         inode->pages.asking = false;
+        if (status.code() == Errc::rofs && may_read_unleased(*inode)) return serve_unleased(inode);
         granted(inode, Under::alone, status);
     });
 }
@@ -353,17 +354,12 @@ void Pages::collect_stores(InodeId ino, const Task& done) {
     answered();
 }
 
-void Pages::collect_all_stores(const StatusDone& done) {
+void Pages::collect_all_stores(const Task& done) {
     std::vector<InodeId> files;
     for (const auto& [ino, inode] : inodes_.all()) {
         if (inode->pending_stores_end() > 0) files.push_back(ino);
     }
-    const Task collected =
-        after_calls(files.size() + 1, [this, done, failed = failed_write_backs_] {
-            done(failed == failed_write_backs_
-                     ? Status()
-                     : Status(Errc::io, "stores into a mapping were lost"));
-        });
+    const Task collected = after_calls(files.size() + 1, done);
     for (const InodeId ino : files) collect_stores(ino, collected);
     collected();
 }
@@ -372,8 +368,7 @@ Done<uint64_t> Pages::track_write_back(const InodePtr& inode, Done<uint64_t> don
     const uint64_t number = ++last_number_;
     inode->pages.has_stores = true;
     inode->pages.write_backs.try_emplace(number);
-    return [this, inode, number, done = std::move(done)](const Result<uint64_t>& written) {
-        if (!written) ++failed_write_backs_;
+    return [inode, number, done = std::move(done)](const Result<uint64_t>& written) {
         const auto entry = inode->pages.write_backs.extract(number);
         done(written);
         for (const Task& waiter : entry.mapped()) waiter();

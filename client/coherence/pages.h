@@ -8,9 +8,10 @@
 // lease, which is then kept until it is recalled. Else any lease of the whole file will do, or
 // the read lease of its attributes.
 //
-// A stopped cluster grants no write lease, and a read(2) looks like a fault. Unless a program is
-// known to store into the file, pages are then served *unleased* and taken back at once. A store
-// into one waits as a write does, and is a conflict if the file has changed by then.
+// A stopped cluster or read-only volume grants no write lease, and a read(2) looks like a fault.
+// Unless a program is known to store into the file, pages are then served *unleased* and taken back
+// at once. A store into one waits or fails as a write does, and is a conflict if the file has
+// changed by then.
 //
 // Taking them back is a *sweep*, which writes dirty pages back and waits for locked ones:
 //   open      requests for pages are served, when there is a lease
@@ -87,7 +88,7 @@ public:
     // The stores of programs so far come here as writes. The caller may hold the kernel's lock of
     // the inode, but no page lock, and must not be a truncation.
     void collect_stores(InodeId ino, const Task& done);
-    void collect_all_stores(const StatusDone& done);  // fails if a page was refused meanwhile
+    void collect_all_stores(const Task& done);
     void before_setattr(InodeId ino, const SetAttrs& attrs, const Task& done);
     // The kernel writes a page back. Its answer goes through the result.
     Done<uint64_t> track_write_back(const InodePtr& inode, Done<uint64_t> done);
@@ -160,7 +161,6 @@ private:
     uint64_t page_bytes_ = kBlockSize;
     uint64_t last_number_ = 0;  // of reads, write-backs and writes that pass
     uint64_t read_lease_ends_ = 0;
-    uint64_t failed_write_backs_ = 0;
     bool holds_reads_ = false;
     std::set<const Inode*> stale_;  // until their sweeps end
     std::vector<Task> wait_for_fresh_;

@@ -141,19 +141,24 @@ void Losses::removed(InodeId ino) {
 // --- losses
 
 // The exposures stay until the rest of the file's changes is settled.
-void Losses::lose_data(const Inode& inode, Errc error) {
+void Losses::lose_data(const Inode& inode, Errc error, HandleId mapped) {
     ++counts_.of_data;
     fail_barriers(error);
     // Others may have written the file since its lease ended. A commit of ours may be in doubt.
     const uint64_t foreign_version =
         inode.lost ? inode.shown().data_version + (inode.unwritten.committing() ? 2 : 1) : 0;
-    for (const LossKind kind : {LossKind::data, LossKind::appends}) {
-        for (const auto& [key, entry] : exposed_.of(kind, inode.ino))
-            lose(key, entry.flags, error, foreign_version);
+    if (mapped != 0) {
+        lose({LossKind::data, inode.ino, mapped}, 0, error, foreign_version);
+    } else {
+        for (const LossKind kind : {LossKind::data, LossKind::appends}) {
+            for (const auto& [key, entry] : exposed_.of(kind, inode.ino))
+                lose(key, entry.flags, error, foreign_version);
+        }
+        const LossEntry* mark = mark_of(inode.ino);
+        if (mark && inode.unwritten.mark() == PendingMark::kept)
+            lost_.put({LossKind::mark, inode.ino},
+                      {LossEntry::kKeepsPending, error, foreign_version});
     }
-    const LossEntry* mark = mark_of(inode.ino);
-    if (mark && inode.unwritten.mark() == PendingMark::kept)
-        lost_.put({LossKind::mark, inode.ino}, {LossEntry::kKeepsPending, error, foreign_version});
     if (inode.lost || inode.opens.handles == 0) return;
     for (const auto& [id, file] : handles_) {
         if (file->inode.get() != &inode) continue;

@@ -66,7 +66,9 @@ public:
     void removed(InodeId ino);                 // it has no name left
 
     // --- losses
-    void lose_data(const Inode& inode, Errc error);
+    // `mapped`: just a page of that handle was refused. Only the kernel knew of its stores, so it
+    // has no exposure.
+    void lose_data(const Inode& inode, Errc error, HandleId mapped = 0);
     void lose_names(Errc error);  // the whole name log
     void lose_all();              // the records are those of a client that has crashed
 

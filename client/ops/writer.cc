@@ -20,12 +20,14 @@ bool Writer::batches_pages(const Inode& inode) const {
     return inode.lease.shared() && locks_.has_any(inode.ino);
 }
 
-Done<uint64_t> Writer::track_pages(const InodePtr& inode, Way way, Done<uint64_t> done) {
+Done<uint64_t> Writer::track_pages(const HandlePtr& file, Way way, Done<uint64_t> done) {
     if (way == Way::past_pages) return done;
+    const InodePtr& inode = file->inode;
     if (way == Way::of_page) {
         done = pages_.track_write_back(inode, std::move(done));
-        return [this, inode, done = std::move(done)](const Result<uint64_t>& written) {
-            if (!written && batches_pages(*inode)) flusher_.page_batches().fail(inode);
+        return [this, file, done = std::move(done)](const Result<uint64_t>& written) {
+            if (!written) losses_.lose_data(*file->inode, written.code(), file->id);
+            if (!written && batches_pages(*file->inode)) flusher_.page_batches().fail(file->inode);
             done(written);
         };
     }
@@ -54,13 +56,18 @@ void Writer::submit(const Caller& caller,
                : pages_.begin_write(file->inode, go);
 }
 
+// A page that took the error of an earlier loss would be lost too, and tell no program.
+Status Writer::tell_loss(const Handle& file, Way way) {
+    return way == Way::of_page && !file.inode->lost ? Status() : losses_.tell_write(file);
+}
+
 void Writer::write(const Caller& caller,
                    const HandlePtr& file,
                    const WriteJob& job,
                    Done<uint64_t> done) {
     const InodePtr inode = file->inode;
     if (!caller.waits()) return;  // interrupted while it waited: it must not happen any more
-    if (auto error = losses_.tell_write(*file); !error.is_ok()) return done(error);
+    if (auto error = tell_loss(*file, job.way); !error.is_ok()) return done(error);
     if (job.data.empty()) return done(uint64_t{0});
     if (!job.at_end && too_large(job.offset, job.data)) return done(Errc::fbig);
     if (flusher_.full()) {

@@ -64,10 +64,12 @@ public:
     void close(const HandlePtr& file, StatusDone done);
     void fsync(const Caller& caller, const HandlePtr& file, bool datasync, StatusDone done);
     // Wraps the final answer to a write, also one that timed out (coherence/page_batches.h).
-    Done<uint64_t> track_pages(const InodePtr& inode, Way way, Done<uint64_t> done);
+    // The stores into a page have returned long ago, so its failure is a loss.
+    Done<uint64_t> track_pages(const HandlePtr& file, Way way, Done<uint64_t> done);
 
 private:
     bool batches_pages(const Inode& inode) const;
+    Status tell_loss(const Handle& file, Way way);
     void admit(const Caller& caller,
                const HandlePtr& file,
                const WriteJob& job,

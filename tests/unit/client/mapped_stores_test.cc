@@ -148,6 +148,50 @@ TEST_CASE("mapped stores: a sync of the mount reports their loss") {
     CHECK(synced->code() == Errc::io);
 }
 
+TEST_CASE("mapped stores: a refused page is a loss") {
+    SparseMapping t;
+    const auto set_read_only = [&](bool enable) {
+        REQUIRE(t.cluster.admin({"POST", "/synceronly", {{"enable", enable}}}).is_ok());
+    };
+    set_read_only(true);
+    t.dirty.insert(0);
+    t.sweep([] {});
+    REQUIRE(t.local.turn([&] { return t.refused == 1; }));
+    set_read_only(false);
+
+    t.store();
+    CHECK(t.read_remotely(t.ino) == t.page);  // the next page does not fail with it
+    CHECK(t.local.sync_all().code() == Errc::rofs);
+    CHECK(t.local.rename(kRootInode, "f", kRootInode, "g").code() == Errc::rofs);
+    SUBCASE("a program that syncs is told, and can repair the file") {
+        CHECK(t.local.fsync(t.handle).code() == Errc::rofs);
+        t.store(0);
+        CHECK(t.local.sync_all().is_ok());
+        CHECK(t.local.rename(kRootInode, "f", kRootInode, "g").is_ok());
+    }
+    SUBCASE("no host publishes the file of a program that exits") {
+        CHECK(t.local.close(t.handle).code() == Errc::rofs);
+        t.cluster.run_for(3 * kSecond);
+        CHECK(t.remote.rename(kRootInode, "f", kRootInode, "g").code() == Errc::io);
+    }
+}
+
+TEST_CASE("mapped stores: a read-only volume serves pages until a program stores into one") {
+    SparseMapping t;
+    REQUIRE(t.cluster.admin({"POST", "/synceronly", {{"enable", true}}}).is_ok());
+    const HandleId reader = t.local.open(t.ino, 0)->handle;
+    for (const HandleId through : {t.handle, reader}) {
+        const int sweeps = t.sweeps;
+        t.fault(through, 0);
+        REQUIRE(t.local.turn([&] { return t.sweeps > sweeps; }));
+    }
+    t.store();
+    REQUIRE(t.local.turn([&] { return t.refused == 1; }));
+    t.cluster.run_for(kSecond);
+    const auto read = [&](auto done) { t.local.vfs->read_pages({}, t.handle, {0, 1}, done); };
+    CHECK(t.local.wait<ReadData>(read).code() == Errc::rofs);
+}
+
 TEST_CASE("mapped stores: a snapshot and a clone have them") {
     SparseMapping t;
     InodeId copy;
