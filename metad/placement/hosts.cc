@@ -34,8 +34,9 @@ std::vector<SeatStep> next_steps(const std::vector<NodeId>& wanted,
 }
 
 std::vector<NodeId> choose_hosts(std::vector<Host> hosts, const std::vector<NodeId>& now) {
-    std::ranges::sort(
-        hosts, {}, [](const Host& one) { return std::tuple(one.has, one.leads, one.node); });
+    std::ranges::sort(hosts, {}, [](const Host& one) {
+        return std::tuple(one.is_full, one.has, one.leads, one.node);
+    });
     const auto host = [&hosts](NodeId node) { return std::ranges::find(hosts, node, &Host::node); };
     std::vector<NodeId> chosen = now;
     std::erase_if(chosen, [&](NodeId node) { return host(node) == hosts.end(); });

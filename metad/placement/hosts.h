@@ -36,6 +36,7 @@ struct Host {  // a metad that may have volumes
     NodeId node;
     bool answers = true;
     size_t has = 0, leads = 0;  // volumes
+    bool is_full = false;       // its disk; it is chosen last
 };
 
 // Those of `now` that are hosts still, and the least loaded that answer in the place of the others.

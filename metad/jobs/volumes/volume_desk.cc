@@ -128,6 +128,7 @@ std::vector<Host> VolumeDesk::hosts(const VolumeMap& map) const {
         const auto said = map.hosts.find(member.node);
         if (said == map.hosts.end() ? member.standby : !said->second) continue;
         Host& host = all.emplace_back(Host{member.node, answers(member) && member.serves});
+        host.is_full = member.disk_full;
         for (const auto& [group, volume] : map.volumes) {
             host.has += volume.wants(host.node);
             host.leads += volume.wants(host.node) && volume.wanted[0] == host.node;

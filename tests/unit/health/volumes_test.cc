@@ -220,6 +220,17 @@ TEST_CASE("no volume is created from the reserve of full metadata disks") {
     create_on(site, "master-1,master-2,master-3");
 }
 
+TEST_CASE("a new volume avoids a full metad if enough others have room") {
+    Site site(4, 3);
+    sim::SimDisk& disk = *site.servers().metad(0).disk;
+    disk.set_capacity(disk.used_bytes());
+    site.run_for(30 * kSecond);
+    const Json named = {{"name", "v"}, {"on", "master-1,master-2,master-3"}};
+    REQUIRE(site.order({"POST", "/volumes", named}).error_code() == "no_space");
+    REQUIRE(site.order({"POST", "/volumes", {{"name", "v"}}}).error_text() == "");
+    CHECK(site.eventually([&] { return site.get("/volumes/v")["settled"].flag(); }));
+}
+
 TEST_CASE("volumes on different metads share a chunkd's repair budget") {
     constexpr uint32_t kVolumes = 5;
     Site site(3, 3, kVolumes);
