@@ -196,9 +196,9 @@ Status Porter::admit(const Hello& caller, const std::string& address) {
                           "it has no metadata, so it cannot check this key. Is its disk mounted?");
         }
         if (log.leader && log.applied >= log.last) return refusal;
-        return Status(Errc::not_leader,
-                      fmt::format("it has not caught up with a leader, and so far finds: {}",
-                                  refusal.text()));
+        std::string why = "it cannot check this key until it has caught up with a leader";
+        if (state_.cluster().generation != 0) why += "; so far: " + std::string(refusal.text());
+        return Status(Errc::not_leader, why);
     }
     if (caller.role == Role::chunkd) keys_.refused_chunkds.erase(caller.node);
     const auto has_caller = [&address](const std::string& text) {
