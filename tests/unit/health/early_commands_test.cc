@@ -8,7 +8,7 @@ namespace {
 using Pending = std::shared_ptr<std::optional<ApiAnswer>>;
 
 Pending begin_order(Site& site, const ApiRequest& request) {
-    const auto answer = std::make_shared<std::optional<ApiAnswer>>();
+    auto answer = std::make_shared<std::optional<ApiAnswer>>();
     site.servers().metad(site.leader()).loop->post([=, &server = site.leading()] {
         server.admin().answer(request, [answer](const ApiAnswer& given) { *answer = given; });
     });

@@ -103,7 +103,8 @@ TEST_CASE("key order: names that are not UTF-8 are read a few times, however man
                                         {"", " caf\xe9"},
                                         {"m\xfcller ", "\xe4"},
                                         {"\xf4\xee\xf2\xee ", ""}}) {
-        CAPTURE(bytes_to_unicode(std::string(before) + after));
+        const std::string pattern = bytes_to_unicode(std::string(before) + after);
+        CAPTURE(pattern);
         SortedDirectory directory;
         for (size_t number = 0; number < kNames; ++number)
             directory.sort_keys.insert(before + std::to_string(number) + after);
