@@ -89,6 +89,7 @@ void Session::start_kernel_caches(Task done) {
             telling_->notifier.expire(number(dir), std::move(names), std::move(obeyed));
         };
         if (works) vfs_.set_kernel_caches(all);
+        if (works) LFS_LOG(info, "cache invalidation works: names are cached under leases");
         if (!works) LFS_LOG(info, "no cache invalidation: names are cached for 50 ms");
         done();
     };

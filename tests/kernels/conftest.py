@@ -31,6 +31,10 @@ class Mount:
     def await_log(self, text):
         until(lambda: text in self.log.read_text())
 
+    def await_trial(self):
+        """Each new client tests the kernel inside the mount, which is busy meanwhile."""
+        until(lambda: "cache invalidation" in self.log.read_text().split("and is restarted")[-1])
+
     def negotiated(self):
         """Returns the report of feigned_kernel.c."""
         return json.loads(re.search(r"FUSE_INIT (.*)", self.log.read_text())[1])
@@ -75,6 +79,7 @@ def mount(workplace, preload_for):
 
     yield start
     for one in mounts:
+        one.await_trial()
         sh(f"umount {one.path}")
         print(one.log.read_text())
     assert [one.process.wait(120) for one in mounts] == [0] * len(mounts)
