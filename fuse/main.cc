@@ -379,13 +379,27 @@ void connect_to_session(Session* const& mounted, client::ClientOptions* options)
     };
 }
 
+// Follows symbolic links, but asks the kernel nothing about the mount.
+bool leads_into(const std::string& mount_point, const std::filesystem::path& path, int links = 40) {
+    std::filesystem::path at;
+    for (auto part = path.begin(); part != path.end(); ++part) {
+        at = (at / *part).lexically_normal();
+        if (at == mount_point) return true;
+        std::error_code is_no_link;
+        const std::filesystem::path target = std::filesystem::read_symlink(at, is_no_link);
+        if (is_no_link) continue;
+        at = at.parent_path() / target;
+        while (++part != path.end()) at /= *part;
+        return links > 0 && leads_into(mount_point, at, links - 1);
+    }
+    return false;
+}
+
 // The client would wait for itself when it opens or writes a file in its own mount.
 void start_log(MountOptions& options) {
     std::error_code unknown;
-    const std::string file =
-        std::filesystem::absolute(options.log.file, unknown).lexically_normal();
-    const bool is_in_mount =
-        options.log.file != "syslog:" && file.starts_with(options.mount_point + "/");
+    const std::string file = std::filesystem::absolute(options.log.file, unknown);
+    const bool is_in_mount = options.log.file != "syslog:" && leads_into(options.mount_point, file);
     if (is_in_mount) options.log.file = "syslog:";
     init_log(options.log);
     if (is_in_mount) LFS_LOG(warn, "the log file {} is in this mount; logging to syslog", file);
