@@ -56,7 +56,10 @@ Status marked_file(Errc error) {
     return {error, "the file has lost data; write it anew, or `touch` it"};
 }
 
-Status lost_earlier(Errc error) { return {error, "earlier changes were lost"}; }
+// The gateway and the mirror pass on the text alone, so it names the cause.
+Status lost_earlier(Errc error) {
+    return {error, Status(error, "earlier changes were lost").to_string()};
+}
 
 }  // namespace
 
