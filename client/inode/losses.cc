@@ -13,6 +13,9 @@ namespace {
 constexpr size_t kLossRecordsMax = size_t{256} * 1024;
 constexpr size_t kCreationsNoted = size_t{256} * 1024;
 constexpr size_t kInodesPerFence = 10;
+// In a directory's exposure: the new file's own record decides on a fence. All files share this
+// key, because each commit visits all records of its directory.
+constexpr HandleId kHandleOfEntry = UINT64_MAX;
 constexpr uint32_t kStoppingRenames = InodeFlags::kLostData | InodeFlags::kIncomplete;
 constexpr LossKind kExposures[] = {LossKind::names, LossKind::data, LossKind::appends};
 
@@ -75,9 +78,11 @@ void Losses::logged_creation(const Caller& caller,
                              InodeId dir,
                              uint64_t position) {
     if (caller.recovers) return;
-    if (dir)
-        exposed_.put({LossKind::names, dir, file.id, caller.pid, caller.author},
-                     {.number = position});
+    if (dir) {
+        const LossKey key{LossKind::names, dir, kHandleOfEntry, caller.pid, caller.author};
+        const LossEntry* earlier = exposed_.find(key);
+        exposed_.put(key, {.number = std::max(position, earlier ? earlier->number : 0)});
+    }
     exposed_.put({LossKind::names, file.ino, file.id, caller.pid, caller.author},
                  {.flags = flags_of(file), .number = position});
 }

@@ -370,6 +370,29 @@ TEST_CASE("names that exceeded a quota stop no removal, unless others were lost 
     }
 }
 
+TEST_CASE("a directory has one exposure for all files that a thread creates, until the last (L1)") {
+    const Losses::Handles handles;
+    const Caller caller{.author = kAuthor};
+    Losses losses(handles, OnLoss::author);
+    const auto exposures = [&] {
+        size_t count = 0;
+        losses.visit([&](const LossKey& key, const LossEntry*) { count += key.ino == kRootInode; });
+        return count;
+    };
+    for (const uint64_t position : {1U, 3U, 2U}) {
+        Handle file;
+        file.id = position;
+        file.ino = InodeId{100 + position};
+        losses.logged_creation(caller, file, kRootInode, position);
+    }
+    losses.names_committed(kRootInode, 0);
+    CHECK(exposures() == 1);
+    losses.names_committed(kRootInode, 2);
+    CHECK(exposures() == 1);
+    losses.names_committed(kRootInode, 3);
+    CHECK(exposures() == 0);
+}
+
 TEST_CASE("on_loss=mount fences everybody, and on_loss=continue nobody") {
     for (const Cause cause : causes(Cause::restart)) {
         for (const OnLoss policy : {OnLoss::mount, OnLoss::go_on}) {
