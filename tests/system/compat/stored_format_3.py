@@ -29,11 +29,11 @@ def mounted(key, path):
 
 
 @contextmanager
-def s3_client():
+def s3_client(access_key="s3"):
     gateway = subprocess.Popen(["lumeofs-s3", "--metads", METADS, "--key", CLUSTER / "gateway.key",
                                 "--listen", f"127.0.0.1:{S3_PORT}", "--upload-expiry", "3650d"])
     until(lambda: socket.create_connection(("127.0.0.1", S3_PORT))).close()
-    key = re.findall(r"AWS_\w+=(\S+)", (CLUSTER / "s3.credentials").read_text())
+    key = re.findall(r"AWS_\w+=(\S+)", (CLUSTER / f"{access_key}.credentials").read_text())
     yield gateways.Client(S3_PORT, tuple(key))
     gateway.terminate()
     gateway.wait()
