@@ -42,6 +42,8 @@ struct ApiRequest {
     // Of a request by a manager key: that key, and the directory at which its paths start.
     uint64_t manager = 0;
     InodeId root = kRootInode;
+    // False once the caller has disconnected. Empty for a request from within the daemon.
+    std::function<bool()> is_awaited = {};
 
     bool is_order() const { return method != "GET"; }
     // Between programs, and with secrets: HTTP passes none of these on, and no log shows them.

@@ -79,21 +79,25 @@ void Router::on_request(const RpcRequest& request, const RpcPeer& from) {
     const std::string who = login.credential != 0     ? name_of_key(login.credential)
                             : message->caller.empty() ? from.address()
                                                       : message->caller;
-    answer({message->method,
-            message->path,
-            Json::parse(message->arguments),
-            tamed(who),
-            "",
-            from.hello(),
-            from.address()},
-           [responder = request.responder](const ApiAnswer& answer) {
-               wire::AdminReplyT reply;
-               reply.status = static_cast<uint16_t>(answer.status);
-               reply.raw = answer.raw.has_value();
-               const std::string payload = answer.raw ? *answer.raw : answer.json.compact();
-               responder.reply_ok(wire::encode<wire::AdminReply>(reply),
-                                  Buffer::copy_of(as_view(payload)));
-           });
+    ApiRequest asked{message->method,
+                     message->path,
+                     Json::parse(message->arguments),
+                     tamed(who),
+                     "",
+                     from.hello(),
+                     from.address()};
+    asked.is_awaited = [caller = from.weak_from_this()] {
+        const auto peer = caller.lock();
+        return peer && peer->is_open();
+    };
+    answer(std::move(asked), [responder = request.responder](const ApiAnswer& answer) {
+        wire::AdminReplyT reply;
+        reply.status = static_cast<uint16_t>(answer.status);
+        reply.raw = answer.raw.has_value();
+        const std::string payload = answer.raw ? *answer.raw : answer.json.compact();
+        responder.reply_ok(wire::encode<wire::AdminReply>(reply),
+                           Buffer::copy_of(as_view(payload)));
+    });
 }
 
 void Router::answer(ApiRequest request, const ApiDone& done) {

@@ -101,7 +101,9 @@ AdminService::AdminService(const Parts& parts)
                         const auto attempt = [this, &route, request](const ApiDone& answer) {
                             serve(here_, route, request, answer);
                         };
-                        repeat_until_ready(loop_, attempt, done);
+                        // Group 0 repeats for a volume, since it has the caller's connection.
+                        if (here_.group() != 0) return attempt(done);
+                        repeat_until_ready(loop_, attempt, done, request.is_awaited);
                     });
     }
     add_process_routes(router_, metad_name(here_.self()), parts.loop, parts.transport);

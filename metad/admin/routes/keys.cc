@@ -196,7 +196,7 @@ void commit_generation(Office& at,
                       }));
 }
 
-void spread(Office& at, const auth::Token& key, const ApiDone& done) {
+void spread(Office& at, const ApiRequest& request, const auth::Token& key, const ApiDone& done) {
     if (const Status kept = at.leader.settings.keys->hold(key); !kept.is_ok())
         return done(api_error(kept));
     const ApiRequest hold{"POST", "/login/hold", {{"key", auth::token_line(key)}}};
@@ -215,7 +215,7 @@ void spread(Office& at, const auth::Token& key, const ApiDone& done) {
         ask_other_metads(at, hold, &ApiAnswer::is_ok, then);
     };
     // Only the offer is repeated, because each run of the handler uses up a generation.
-    repeat_until_ready(at.leader.loop, at.leader.guarded(offer), done);
+    repeat_until_ready(at.leader.loop, at.leader.guarded(offer), done, request.is_awaited);
 }
 
 ApiAnswer not_for_caller() {
@@ -241,7 +241,7 @@ void show_keys(Office& at, const ApiRequest&, const ApiDone& done) {
     find_behind(at, [=, &at](const auto& behind) { done({200, generations_json(at, behind)}); });
 }
 
-void rotate_key(Office& at, const ApiRequest&, const ApiDone& done) {
+void rotate_key(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(auth::ClusterKeys* const keys, keys_of(at.here));
     const uint16_t newest =
         std::max(generation_called(at.leader.state, record::KeyStage::newest),
@@ -257,7 +257,7 @@ void rotate_key(Office& at, const ApiRequest&, const ApiDone& done) {
     key.generation = static_cast<uint16_t>(newest + 1);
     key.secret = auth::Secret::random();
     at.leader.propose(record::KeyGeneration{record::KeyStage::newest, key.generation}.save(),
-                      on_success(ended, [=, &at] { spread(at, key, ended); }));
+                      on_success(ended, [=, &at] { spread(at, request, key, ended); }));
 }
 
 void retire_keys(Office& at, const ApiRequest& request, const ApiDone& done) {

@@ -11,13 +11,17 @@ constexpr const char* kPatienceKey = "not_yet_patience_ns";
 void repeat_since(Loop& loop,
                   Nanos began,
                   const std::function<void(const ApiDone&)>& attempt,
-                  const ApiDone& done) {
+                  const ApiDone& done,
+                  const std::function<bool()>& is_awaited) {
     attempt([=, &loop](const ApiAnswer& answer) {
         const Json patience = answer.json[kPatienceKey];
         if (patience.is_null()) return done(answer);
-        if (loop.now() - began >= static_cast<Nanos>(patience.number()))
-            return done({answer.status, {{"error", answer.json["error"]}}});
-        loop.after(kLookAgain, [=, &loop] { repeat_since(loop, began, attempt, done); });
+        const ApiAnswer refusal{answer.status, {{"error", answer.json["error"]}}};
+        if (loop.now() - began >= static_cast<Nanos>(patience.number())) return done(refusal);
+        loop.after(kLookAgain, [=, &loop] {
+            if (is_awaited && !is_awaited()) return done(refusal);
+            repeat_since(loop, began, attempt, done, is_awaited);
+        });
     });
 }
 
@@ -30,8 +34,9 @@ ApiAnswer not_yet(ApiAnswer refusal, Nanos patience) {
 
 void repeat_until_ready(Loop& loop,
                         const std::function<void(const ApiDone&)>& attempt,
-                        const ApiDone& done) {
-    repeat_since(loop, loop.now(), attempt, done);
+                        const ApiDone& done,
+                        const std::function<bool()>& is_awaited) {
+    repeat_since(loop, loop.now(), attempt, done, is_awaited);
 }
 
 }  // namespace lumeofs::metad

@@ -16,9 +16,11 @@ inline constexpr Nanos kReadyPatience = 10 * kSecond;
 // Only for a refusal after which the handler may safely run again from its start.
 ApiAnswer not_yet(ApiAnswer refusal, Nanos patience = kReadyPatience);
 
-// Repeats `attempt` while it answers not_yet(). `done` gets the last answer, without the mark.
+// Repeats `attempt` while it answers not_yet() and the caller still waits: an interrupted command
+// must not take effect later. `done` gets the last answer, without the mark.
 void repeat_until_ready(Loop& loop,
                         const std::function<void(const ApiDone&)>& attempt,
-                        const ApiDone& done);
+                        const ApiDone& done,
+                        const std::function<bool()>& is_awaited);
 
 }  // namespace lumeofs::metad
