@@ -97,11 +97,16 @@ ApiAnswer AdminClient::ask_leader(const ApiRequest& request, Nanos patience, Jso
     if (metads_.empty()) return api_error(503, "no_leader", "no metadata server is known");
     Running& running = *running_;
     RealLoop& loop = running.loop;
-    const Nanos deadline = loop.now() + patience;
+    Nanos deadline = loop.now() + patience;
     const auto ask_one = [&running](const std::string& address, ApiDone done) {
         running.asker->ask(address, {"GET", "/raft/leader"}, kRpcTimeout, std::move(done));
     };
     bool is_repeat = false;
+    // A leader that loses power is silent for longer than `patience`. Its successor is asked, but
+    // not the same leader again, which may still be working on the order.
+    bool awaits_successor = false;
+    std::string failed_leader;
+    ApiAnswer failure;
     // The pause grows, because each repetition of an order is an entry of the audit log.
     for (Nanos pause = 0;; pause = std::clamp(2 * pause, kAskForLeaderAgain, kSecond)) {
         const auto found = await<LeaderSearchResult>(loop, [&](auto done) {
@@ -115,6 +120,8 @@ ApiAnswer AdminClient::ask_leader(const ApiRequest& request, Nanos patience, Jso
                 find_leader(loop, {ask_one, metads_, running.members, deadline}, keep_members);
             });
         });
+        if (awaits_successor && (found.address.empty() || found.address == failed_leader))
+            return failure;
         if (found.address.empty() && !found.metad_answered && found.refusal) return *found.refusal;
         if (found.address.empty()) {
             return api_error(503,
@@ -127,7 +134,14 @@ ApiAnswer AdminClient::ask_leader(const ApiRequest& request, Nanos patience, Jso
         // Each order may be given twice: it says what is to be.
         const bool gone =
             answer.error_code() == "no_leader" || answer.error_code() == "unreachable";
-        if (!gone || loop.now() > deadline) return is_repeat ? as_repeat(answer) : answer;
+        if (!gone) return is_repeat ? as_repeat(answer) : answer;
+        if (loop.now() > deadline) {
+            failure = is_repeat ? as_repeat(answer) : answer;
+            if (!request.is_order() || patience == 0 || awaits_successor) return failure;
+            awaits_successor = true;
+            failed_leader = found.address;
+            deadline = loop.now() + patience;
+        }
         is_repeat = request.is_order();
     }
 }
