@@ -139,15 +139,26 @@ bool is_in_maintenance(Call& call, const Json& node) {
     return !now.json["until_at"].is_null() && !now.json["running"].flag();
 }
 
-// "" unless the cluster is too small to ever spare the node, so that waiting would not help.
-std::string why_never_spare(const Json& node, const Json& nodes, const Json& members) {
-    const std::string name = node["id"].text();
-    if (node["role"].text() == "chunkd") {
-        const auto is_chunkd = [](const Json& one) { return one["role"].text() == "chunkd"; };
-        return std::ranges::count_if(nodes.items(), is_chunkd) == 1
-                   ? name + " is the only chunk server"
-                   : "";
+// These two give "" unless the cluster cannot spare the node however long the command waits. The
+// leader cannot be asked for that, since it still runs the old release.
+std::string why_never_spare_chunkd(Call& call,
+                                   const std::string& name,
+                                   size_t running,
+                                   uint64_t needed) {
+    if (running == 1) return name + " is the only chunk server";
+    if (running <= needed) {
+        return format("{} is one of only {} running chunk servers, and writing needs {}",
+                      name,
+                      running,
+                      needed);
     }
+    const std::string why =
+        call.ask(ApiRequest{"GET", "/nodes/" + name}).json["stop_reason"].text();
+    const size_t advice = why.find(": put the server into maintenance first");
+    return advice == why.npos ? "" : format("{} is needed ({})", name, why.substr(0, advice));
+}
+
+std::string why_never_spare_metad(const std::string& name, const Json& members) {
     std::set<std::string> voters;
     for (const Json& member : members.items()) {
         if (member["role"].text() != "learner") voters.insert(member["id"].text());
@@ -163,8 +174,18 @@ std::optional<ApiAnswer> refusal_of_outage(Call& call,
     if (due.empty() || call["anyway"].flag()) return std::nullopt;
     const ApiAnswer group = call.ask("GET /raft/members");
     if (!group.is_ok()) return group;
+    const auto running =
+        static_cast<size_t>(std::ranges::count_if(nodes.items(), [](const Json& one) {
+            return one["role"].text() == "chunkd" && one["trouble"].is_null();
+        }));
+    // Without an answer, the node's turn still checks whether it may stop.
+    const uint64_t needed =
+        call.ask("GET /cluster/config").json["min_write_replicas"]["value"].number();
     for (const Json& node : due) {
-        const std::string why = why_never_spare(node, nodes, group.json["members"]);
+        const std::string name = node["id"].text();
+        const std::string why = node["role"].text() == "chunkd"
+                                    ? why_never_spare_chunkd(call, name, running, needed)
+                                    : why_never_spare_metad(name, group.json["members"]);
         if (why.empty()) continue;
         return api_error(
             409,
