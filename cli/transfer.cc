@@ -507,14 +507,15 @@ int clone_file(Call& call) {
                        "lumeofs: warning: like its source, the clone has {}; see lumeofs status\n",
                        count_text(done.incomplete, "incomplete file"));
         }
+        // Nothing counts the chunks. The released key chunks_shared is a size in their unit.
         const Json answer = {{"path", target},
                              {"incomplete_files", done.incomplete},
                              {"bytes", done.bytes},
                              {"chunks_shared", (done.shared + kChunkSize - 1) / kChunkSize},
                              {"bytes_copied", done.bytes - done.shared}};
-        const int status = call.tell({200, answer}, [](const Json& told) {
+        const int status = call.tell({200, answer}, [&done](const Json& told) {
             return format("{} shared, {} copied\n",
-                          count_text(told["chunks_shared"].number(), "chunk"),
+                          count_text(done.shared, "byte"),
                           count_text(told["bytes_copied"].number(), "byte"));
         });
         if (is_tree) summarize_change(call, "created", "a clone of " + remote, target);
