@@ -8,6 +8,7 @@
 
 #include "cli/ops/ops.h"
 #include "cli/process.h"
+#include "common/base/network.h"
 #include "common/base/text.h"
 #include "common/env/host_lookup.h"
 
@@ -131,6 +132,17 @@ Status HostRetirement::make_plan() {
     for (std::string key; std::getline(list, key, ',');) keys.emplace(trim(key));
     LFS_ASSIGN(plan_, plan_host_retirement(cluster_, names, keys, is_stolen()));
     if (!plan_.is_empty()) return ok_status();
+    std::set<std::string> unnamed;
+    for (const Json& node : cluster_.nodes) {
+        if (node["host_name"].is_null()) unnamed.insert(node["host"].text());
+    }
+    if (!unnamed.empty() && !Network::parse(host_)) {
+        return Status(Errc::noent,
+                      format("no host is known as '{}'. The leader does not know the name of {}: "
+                             "give the address instead",
+                             excerpt(host_),
+                             fmt::join(unnamed, " or ")));
+    }
     return Status(Errc::noent,
                   format("the cluster has no server, mount or former metad on '{}': {}",
                          excerpt(host_),

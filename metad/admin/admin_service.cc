@@ -40,6 +40,17 @@ void serve(Here& here, const Route& route, const ApiRequest& request, const ApiD
     }));
 }
 
+void learn_host_names(Here& here, const Facts& facts) {
+    const auto learn = [&](const std::string& daemon, const std::string& address) {
+        const auto seen = facts.seen.find(daemon);
+        if (seen == facts.seen.end() || !seen->second.fresh) return;
+        const Json name = seen->second.status.json["host_name"];
+        if (!name.is_null()) here.host_names[address] = name.text();
+    };
+    for (const auto& metad : facts.group.members) learn(metad_name(metad.node), metad.address);
+    for (const ChunkdFacts& chunkd : facts.chunkds) learn(chunkd_name(chunkd.id), chunkd.address);
+}
+
 LocalReplicas local_replicas(Here& here) {
     const auto last_group = [&here] {
         const auto all = here.volumes->all();
@@ -161,8 +172,10 @@ void AdminService::tick() {
     const Nanos now = here_.leader_known_at = loop_.now();
     if (Office* open = office()) {
         open->jobs.tick_before_survey();
-        if (const auto& report = open->health.last_report())
+        if (const auto& report = open->health.last_report()) {
             repair_events_.follow(report->facts, now, event_sink());
+            learn_host_names(here_, report->facts);
+        }
         open->health.tick_survey();
         open->jobs.tick();
         open->health.tick_report();
@@ -175,6 +188,8 @@ void AdminService::tick() {
                kRpcTimeout,
                [this, now](const ApiAnswer& leader) {
                    if (!leader.is_ok()) return;
+                   for (const Json& one : leader.json["host_names"].items())
+                       here_.host_names[one["address"].text()] = one["name"].text();
                    const Json ages = leader.json["problem_ages_seconds"];
                    here_.problems_since.clear();
                    for (const std::string& key : ages.keys()) {

@@ -47,6 +47,8 @@ struct Here {
     bool is_open = false;             // others can reach it without a key
     // By code and subject. Followers copy it, so that a new leader knows since when.
     std::map<std::string, Nanos> problems_since = {};
+    // By a server's address. Followers copy it too: a new leader cannot ask a host that is off.
+    std::map<std::string, std::string> host_names = {};
     Nanos leader_known_at = loop.now();
     ClusterHistory history{loop, asker, consensus, service.settings().self};  // of group 0
     LocalSettings settings = {};                                              // of group 0

@@ -206,6 +206,10 @@ void own_status(Here& here, const ApiRequest&, const ApiDone& done) {
     Json ages = Json::object();
     for (const auto& [key, since] : here.problems_since)
         ages.set(key, (here.loop.now() - since) / kSecond);
+    std::vector<Json> host_names;
+    host_names.reserve(here.host_names.size());
+    for (const auto& [address, name] : here.host_names)
+        host_names.push_back({{"address", address}, {"name", name}});
     const auto& keys = here.service.settings().keys;
     const Histogram syncs = here.consensus.figures().syncs.times.lately(here.loop.now());
     const bool is_apart = here.state.is_bootstrapped() && !here.consensus.leader();
@@ -223,6 +227,7 @@ void own_status(Here& here, const ApiRequest&, const ApiDone& done) {
                       {"request_p99_ms", as_ms(here.service.requests().lately().quantile(0.99))},
                       {"is_open", here.is_open},
                       {"key_generation", keys ? Json(keys->current().generation) : Json()},
+                      {"host_names", host_names},
                       {"problem_ages_seconds", ages}})});
 }
 

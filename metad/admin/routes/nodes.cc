@@ -22,14 +22,18 @@ std::string_view state_text(const ChunkdFacts& node) {
     return node.maintenance_until != 0 ? "maintenance" : wire::EnumNameNodeState(node.state);
 }
 
-Json common_fields(const Facts& facts,
+Json common_fields(const Here& here,
+                   const Facts& facts,
                    const std::string& name,
                    const std::string& address,
                    const std::string& why_not) {
     const Seen seen = facts.seen.contains(name) ? facts.seen.at(name) : Seen();
     const Json now = seen.fresh ? seen.status.json : Json();
+    Json host_name = seen.status.json["host_name"];
+    if (host_name.is_null() && here.host_names.contains(address))
+        host_name = here.host_names.at(address);
     return {{"host", host_of(address)},
-            {"host_name", seen.status.json["host_name"]},
+            {"host_name", host_name},
             {"address", address},
             {"http_address", seen.status.json["http_address"]},
             {"release", seen.status.json["release"]},
@@ -40,7 +44,7 @@ Json common_fields(const Facts& facts,
             {"io_latency_ms", now["io_latency_ms"].real()}};
 }
 
-Json record_of(const Facts& facts, const ConsensusStatus::Member& metad) {
+Json record_of(const Office& at, const Facts& facts, const ConsensusStatus::Member& metad) {
     const std::string name = metad_name(metad.node);
     Json out = {{"id", name},
                 {"number", metad.node.value},
@@ -49,7 +53,8 @@ Json record_of(const Facts& facts, const ConsensusStatus::Member& metad) {
                 {"last_heard_ms", metad.silent_for / kMillisecond},
                 {"node", metad.node.value},
                 {"silent_ms", metad.silent_for / kMillisecond}};
-    return out.merge(common_fields(facts, name, metad.address, why_not_stop(facts, metad)));
+    return out.merge(
+        common_fields(at.here, facts, name, metad.address, why_not_stop(facts, metad)));
 }
 
 Json record_of(const Office& at, const Facts& facts, const ChunkdFacts& node) {
@@ -72,7 +77,7 @@ Json record_of(const Office& at, const Facts& facts, const ChunkdFacts& node) {
                 {"role", "chunkd"},
                 {"state", state_text(node)},
                 {"last_heard_ms", node.silent / kMillisecond}};
-    out.merge(common_fields(facts, name, node.address, why_not_stop(facts, node)));
+    out.merge(common_fields(at.here, facts, name, node.address, why_not_stop(facts, node)));
     out.merge(legacy_chunkd_fields(facts, node));
     if (at.parts.old.stops_service()) {
         out.set("note",
@@ -229,7 +234,7 @@ void list_nodes(Office& at, const ApiRequest& request, const ApiDone& done) {
         std::vector<Json> items;
         for (size_t i = after; i < metads + facts.chunkds.size(); ++i) {
             if (items.size() == limit) return done(api_list(items, i));
-            const Json one = i < metads ? record_of(facts, facts.group.members[i])
+            const Json one = i < metads ? record_of(at, facts, facts.group.members[i])
                                         : record_of(at, facts, facts.chunkds[i - metads]);
             if (!role.empty() && one["role"].text() != role) continue;
             if (state.empty() || one["state"].text() == state) items.push_back(one);
@@ -241,9 +246,9 @@ void list_nodes(Office& at, const ApiRequest& request, const ApiDone& done) {
 void show_node(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const NamedNode node, find_node(at.leader, request.subject));
     if (!node.is_metad) return tell_record(at, node.id, done);
-    const auto tell = [=](const Report& report) {
+    const auto tell = [=, &at](const Report& report) {
         for (const auto& member : report.facts.group.members) {
-            if (member.node == node.id) return done({200, record_of(report.facts, member)});
+            if (member.node == node.id) return done({200, record_of(at, report.facts, member)});
         }
         done(api_error(404, "not_found", metad_name(node.id) + " was removed"));
     };
