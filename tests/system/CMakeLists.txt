@@ -56,6 +56,7 @@ lumeo_cluster_test(names_sole_writer 200 LONG system tests/system/names/run --op
 lumeo_cluster_test(network_long 60 LONG system tests/system/network/run)
 lumeo_cluster_test(network 20 tests/system/network/run names firewall)
 lumeo_cluster_test(nodes_long 180 LONG system tests/system/nodes/run)
+lumeo_cluster_test(commands_long 70 LONG system tests/system/nodes/commands)
 lumeo_cluster_test(nodes 45 tests/system/nodes/run 30 --short SKIP clean_stop rebalance new_metad_disks)
 lumeo_cluster_test(platform 30 ${PYTEST} tests/system/platform)
 lumeo_cluster_test(release 15 tests/system/release/short)
