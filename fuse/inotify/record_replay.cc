@@ -154,7 +154,7 @@ void RecordReplay::check_name(size_t index) {
         if (moves_node && attr && attr->ino == names_[0].node) names_[0].node = {};
         // From now on V3 protects it. Its first lookup is still in the kernel's count.
         if (attr && attr->ino != names_[0].node &&
-            is_unlisted_directory(attr->ino.value, IFTODT(attr->mode)))
+            is_unlisted_directory(attr->ino.value, static_cast<uint8_t>(IFTODT(attr->mode))))
             session_.named(*attr, place);
         check_name(index + 1);
     };
