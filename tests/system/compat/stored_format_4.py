@@ -21,6 +21,8 @@ def store_loss_mark():
                               f"key_file={CLUSTER}/mount.key"])
     until(lambda: os.path.ismount("mnt"))
     client = int(sh(f"pgrep -P {guard.pid}"))
+    session, = (one["id"] for one in query("client list")["items"]
+                if one["mount"] == os.path.abspath("mnt"))
     file = os.open("mnt/marked", os.O_WRONLY)
     os.write(file, b"lost")
     os.kill(client, signal.SIGKILL)
@@ -31,6 +33,7 @@ def store_loss_mark():
         pass  # the report of the loss
     sh("lumeofs sync --accept-loss mnt; umount mnt")
     guard.wait()
+    cli(f"client evict {session}")  # or the next leader would wait for it
 
 
 def store():
