@@ -127,15 +127,18 @@ uint64_t Quotas::growth_by(const Held& held, DataRange range, Asked asked) const
 }
 
 // A filled hole is in the tally until the chunkds have the write, and then among their new blocks.
+// A commit can overtake buffered appends; they then fill holes too, but are not in the tally.
 uint64_t Quotas::uncommitted_growth(const Inode& inode) const {
     const Held* held = inode.held.get();
     if (!held || held->quota_accounts.empty() || !inode.dirty()) return 0;
     uint64_t holes = holes_of(*held);
     if (holes != 0) {
         const Unwritten& changes = inode.unwritten;
-        holes = excess(holes,
-                       held->holes.filled.sum_from(changes.buffer().last_clean() + 1) +
-                           changes.chunks.untold_bytes());
+        uint64_t overtaken = 0;
+        for (const WriteBuffer::Piece& piece : changes.buffer().overlay(0, held->attr.size))
+            overtaken += piece.data.size();
+        const uint64_t filled = held->holes.filled.sum_from(changes.buffer().last_clean() + 1);
+        holes = excess(holes, std::max(filled, overtaken) + changes.chunks.untold_bytes());
     }
     return excess(charge_of(charged_end(*held), holes),
                   charge_of(committed_end(*held), holes_are_free_ ? committed_holes(*held) : 0));

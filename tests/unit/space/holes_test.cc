@@ -118,6 +118,27 @@ TEST_CASE_FIXTURE(SparseCluster,
     CHECK(a.truncate(file, 10 * kBlockSize).is_ok());
 }
 
+TEST_CASE_FIXTURE(SparseCluster, "holes: appends that a commit has overtaken are still charged") {
+    constexpr uint64_t kLimit = 60 * kMebibyte;
+    limit(kLimit);
+    cluster.traffic.chunk.delay_max_us = 50'000;
+    const Opened file = *a.create_in(top, "f");
+    const Bytes piece(kMebibyte, 1);
+    uint64_t end = kChunkSize - 54 * kMebibyte;
+    const auto append = [&](int pieces) {
+        for (; pieces > 0 && a.write(file.handle, end, piece).is_ok(); --pieces) end += kMebibyte;
+    };
+    // The second chunk gets its data while most of the first one's still waits.
+    append(18);
+    bool synced = false;
+    a.vfs->fsync(a.caller, file.handle, false, [&](const Status& one) { synced = one.is_ok(); });
+    append(38);
+    REQUIRE(cluster.run_until([&] { return synced; }));
+    REQUIRE(state().inode(file.attr.ino)->size > kChunkSize);
+    append(64);
+    CHECK(used() == kLimit);
+}
+
 TEST_CASE_FIXTURE(SparseCluster,
                   "quota: a second mount passes it by what one may leave uncommitted [81]") {
     limit(100 * kMebibyte);
