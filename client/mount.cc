@@ -109,7 +109,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       atimes_(loop, meta_, known_names_, inodes_, options_),
       tick_timer_(loop),
       tracker(loop, tracker_options(options_)),
-      lost_locks(options_, inodes_),
+      lost_locks(loop_, options_, inodes_),
       changes(meta_, known_names_, directories_, inodes_, flusher_, lost_locks, acks_, log_quotas_),
       locks(loop_, meta_, lost_locks, options_),
       pages(loop_, meta_, inodes_, leases_, flusher_),

@@ -80,8 +80,8 @@ void open_checked(
     auto open = [=, &mount, done = std::move(done)]() mutable {
         mount.files.open(caller, ino, flags, std::move(done));
     };
-    (flags & OpenMode::kAccess) == 0 ? open()
-                                     : mount.files.after_late_close(caller, std::move(open));
+    const bool writes = (flags & OpenMode::kAccess) != 0;
+    writes ? mount.lost_locks.after_late_close(caller.pid, std::move(open)) : open();
     if ((flags & (OpenMode::kAccess | OpenMode::kDirect)) == 0) mount.prefetch.opened(ino);
 }
 
@@ -284,9 +284,11 @@ void Vfs::setattr(
         if (Status may = mount_->lost_locks.check(caller.pid); !may.is_ok()) return done(may);
         if (caller.waits()) mount_->attributes.setattr(caller, ino, counted, done);
     };
-    mount_->pages.before_setattr(ino, attrs, [=, this] {
-        const SetAttrs needed = mount_->attributes.without_same_size(caller, ino, attrs);
-        mount_->holes.count_left(caller, ino, needed, set);
+    mount_->lost_locks.after_late_close(caller.pid, [=, this] {
+        mount_->pages.before_setattr(ino, attrs, [=, this] {
+            const SetAttrs needed = mount_->attributes.without_same_size(caller, ino, attrs);
+            mount_->holes.count_left(caller, ino, needed, set);
+        });
     });
 }
 
@@ -339,10 +341,7 @@ void Vfs::create(Caller caller,
             mount_->files.release(opened.handle);
         });
     if ((flags & OpenMode::kNameless) == 0 && !name_fits(name, done)) return;
-    mount_->files.after_late_close(
-        caller, [=, this, name = std::move(name), done = std::move(done)]() mutable {
-            mount_->files.create(caller, parent, name, mode, flags, std::move(done));
-        });
+    mount_->files.create(caller, parent, name, mode, flags, std::move(done));
 }
 
 void Vfs::open(Caller caller, InodeId ino, uint32_t flags, Done<Opened> done) {
@@ -445,12 +444,10 @@ void Vfs::fallocate(Caller caller,
                     StatusDone done) {
     const HandlePtr file = mount_->handle(handle);
     if (!file || file->is_dir() || !file->writer) return done(Status(Errc::badf));
-    mount_->space.fallocate(
-        caller,
-        file,
-        mode,
-        {offset, length},
-        mount_->tracker.track_status(caller, "fallocate", file->ino, std::move(done)));
+    done = mount_->tracker.track_status(caller, "fallocate", file->ino, std::move(done));
+    mount_->lost_locks.after_late_close(caller.pid, [=, this] {
+        mount_->space.fallocate(caller, file, mode, {offset, length}, done);
+    });
 }
 
 void Vfs::lseek(Caller caller, HandleId handle, uint64_t offset, Seek what, Done<uint64_t> done) {
@@ -479,7 +476,8 @@ void Vfs::copy_file_range(Caller caller,
     if (overlap) return done(Errc::inval);
     done = mount_->tracker.track<uint64_t>(caller, "copy_file_range", target->ino, std::move(done));
     CopyJob job{source, from_offset, target, to_offset, length};
-    mount_->copier.copy(caller, job, std::move(done));
+    const auto copy = [=, this] { mount_->copier.copy(caller, job, done); };
+    mount_->lost_locks.after_late_close(caller.pid, copy);
 }
 
 void Vfs::replace_contents(Caller caller, HandleId from, HandleId to, StatusDone done) {

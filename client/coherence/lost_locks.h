@@ -19,20 +19,27 @@
 #include <vector>
 
 #include "client/inode/inodes.h"
+#include "common/env/own_loop.h"
 
 namespace lumeofs::client {
 
 class LostLocks {
 public:
-    LostLocks(const ClientOptions& options, const Inodes& inodes)
-        : options_(options), inodes_(inodes) {}
+    LostLocks(OwnLoop& loop, const ClientOptions& options, const Inodes& inodes)
+        : loop_(loop), options_(options), inodes_(inodes) {}
 
     bool add(InodeId ino, const Lock& lock) {
         return lost_.insert({lock.handle, lock.pid, ino, lock.flock}).second;
     }
     void closed(HandleId handle);
-    // Until when the close that would free him may still be on its way.
-    Nanos closing_until(int32_t pid) const;
+    // A program closes the locked file and goes on. Its next call may overtake the kernel's word of
+    // the last close, and would be refused.
+    template <typename F>
+    void after_late_close(int32_t pid, F go_on) const {
+        const Nanos until = closing_until(pid);
+        if (until == 0 || until <= loop_.now()) return go_on();
+        loop_.after(until - loop_.now(), std::move(go_on));
+    }
     Status check(int32_t pid, HandleId through = 0) const;
     std::vector<std::pair<InodeId, Lock>> all() const;
 
@@ -44,10 +51,12 @@ private:
         bool flock;
         auto operator<=>(const Lost&) const = default;
     };
+    Nanos closing_until(int32_t pid) const;
     bool binds(const Lost& lock, int32_t pid) const;
     bool belongs_to(int32_t pid, int32_t process) const;
     bool inherits(int32_t pid, const Lost& lock) const;
 
+    OwnLoop& loop_;
     const ClientOptions& options_;
     const Inodes& inodes_;
     std::set<Lost> lost_;

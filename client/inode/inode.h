@@ -133,6 +133,8 @@ struct KernelPages {
     uint64_t watched_size = 0;   // as SizeWatch saw it last
     uint32_t writes = 0;         // unanswered ones through the pages, which may lock a page
     bool has_stores = false;     // the kernel has written a mapped page back
+    uint64_t failures = 0;       // of the file's write-back: a page in it fails too
+    Errc last_failure = Errc::ok;
     bool asks_version = false;
     std::optional<uint64_t> unleased_version;  // of the data, if they were read without a lease
 };

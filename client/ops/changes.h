@@ -47,7 +47,7 @@ public:
     void carry_out(const Caller& caller, T op, MetaDone done) {
         auto change = std::make_shared<Change>(Change{caller, {}, std::move(done)});
         change->op.Set(std::move(op));
-        begin(change);
+        lost_locks_.after_late_close(caller.pid, [this, change] { begin(change); });
     }
 
     EarlyAcks& acks() const { return acks_; }

@@ -61,14 +61,6 @@ public:
     void kernel_forgot(InodeId ino) { inodes_.page_versions().forget(ino); }
     // The leader asks whether the file is being executed, or is open for writing (F7).
     void report_use(const wire::RecallT& question, bool has_waited = false);
-    // A program that has lost a lock closes that file and opens it anew. Its open may overtake the
-    // kernel's word of the last close, and would be refused.
-    template <typename F>
-    void after_late_close(const Caller& caller, F go_on) {
-        const Nanos until = locks_.lost().closing_until(caller.pid);
-        if (until == 0 || until <= loop_.now()) return go_on();
-        loop_.after(until - loop_.now(), std::move(go_on));
-    }
 
     // Is it still needed? If not it is written back and closed at the leader. Called again after
     // each step.

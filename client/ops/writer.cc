@@ -110,6 +110,14 @@ void Writer::ask_quotas(const Caller& caller,
                             : quotas_.ask(file->inode, range, repeat);
 }
 
+void Writer::await_close(const Caller& caller,
+                         const HandlePtr& file,
+                         WriteJob job,
+                         const Done<uint64_t>& done) {
+    job.awaited_close = true;
+    lost_locks_.after_late_close(caller.pid, [=, this] { write(caller, file, job, done); });
+}
+
 // Requires: the write lease is held and counts, nobody has exclusive use.
 void Writer::admit(const Caller& caller,
                    const HandlePtr& file,
@@ -119,7 +127,8 @@ void Writer::admit(const Caller& caller,
     Held& held = *inode->held;
     const uint64_t offset = job.at_end ? held.size : job.offset, size = job.data.size();
     if (too_large(offset, job.data)) return done(Errc::fbig);
-    if (Status may = lost_locks_.check(caller.pid, file->id); !may.is_ok()) return done(may);
+    if (Status may = lost_locks_.check(caller.pid, file->id); !may.is_ok())
+        return job.awaited_close ? done(may) : await_close(caller, file, job, done);
     if (Status may = pages_.check_unleased(inode, job.way); !may.is_ok()) return done(may);
     const uint32_t forbids = offset == held.size ? InodeFlags::kImmutable : InodeFlags::kProtected;
     if ((held.attr.flags & forbids) != 0) return done(Errc::perm);
@@ -166,17 +175,24 @@ void Writer::admit(const Caller& caller,
         losses_.buffered(caller, *file, job.at_end && (file->flags & OpenMode::kTruncate) == 0);
     flusher_.account(inode);
     leases_.note_write(*inode, size);
-    if (is_through) {
-        leases_.recheck_sharing(inode);
-        return flusher_.flush(inode, [this, file, size, done](const Status& status) {
-            const Status written = status.is_ok() ? losses_.tell_write(*file) : status;
-            if (!written.is_ok()) return done(written);
-            done(size);
-        });
-    }
+    if (is_through) return write_through(file, job, done);
     done(size);
     flusher_.pump(inode);  // full pieces go out at once
     quotas_.commit_if_due(inode);
+}
+
+void Writer::write_through(const HandlePtr& file, const WriteJob& job, const Done<uint64_t>& done) {
+    const InodePtr inode = file->inode;
+    const uint64_t size = job.data.size(), before = inode->pages.failures;
+    const auto flushed = [=, this, way = job.way](const Status& status) {
+        if (!status.is_ok()) return done(status);
+        if (way == Way::of_page && inode->pages.failures != before)
+            return done(inode->pages.last_failure);
+        const Status lost = tell_loss(*file, way);
+        lost.is_ok() ? done(size) : done(lost);
+    };
+    leases_.recheck_sharing(inode);
+    flusher_.flush(inode, flushed);
 }
 
 void Writer::close(const HandlePtr& file, StatusDone done) {

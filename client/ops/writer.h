@@ -26,7 +26,8 @@ struct WriteJob {
     // an old end]. `offset` is then where the kernel has it.
     bool at_end = false;
     Quotas::Asked quota_asked = {};
-    bool announced = false;  // by an empty commit (R3)
+    bool announced = false;      // by an empty commit (R3)
+    bool awaited_close = false;  // of a file with a lost lock
 };
 
 class Writer {
@@ -79,6 +80,11 @@ private:
                     const WriteJob& job,
                     DataRange range,
                     const Done<uint64_t>& done);
+    void await_close(const Caller& caller,
+                     const HandlePtr& file,
+                     WriteJob job,
+                     const Done<uint64_t>& done);
+    void write_through(const HandlePtr& file, const WriteJob& job, const Done<uint64_t>& done);
     bool writes_through(const Handle& file, const WriteJob& job) const;
 
     MetaClient& meta_;

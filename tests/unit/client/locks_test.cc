@@ -122,20 +122,39 @@ TEST_CASE("a program that has lost its lock changes nothing until it closes the 
     CHECK(t.a.create("guarded").is_ok());
 }
 
-TEST_CASE("a program that has lost its lock may open the file again as soon as it has closed it") {
+TEST_CASE("a program that has lost its lock may go on as soon as it has closed the file") {
     TwoMounts t;
     Program p(t.a, t.ino, 7);
+    const Opened other = *t.a.create("other");
+    REQUIRE(t.a.write(other.handle, 0, {1}).is_ok());
     REQUIRE(p.set(LockType::write) == Errc::ok);
     REQUIRE(t.cluster.admin({"DELETE", "/locks", {{"path", "/f"}}}).is_ok());
     t.a.caller.pid = 7;
     ignore(t.a.status([&](auto done) { t.a.vfs->close_descriptor({}, p.handle, 7, done); }),
            "it may say so once more");
+    const auto check_changes = [&](Errc expected) {
+        Vfs& vfs = *t.a.vfs;
+        const Caller& caller = t.a.caller;
+        const auto date = [&](auto done) {
+            SetAttrs dated;
+            dated.mtime = FileTime::of(kSecond);
+            vfs.setattr(caller, other.attr.ino, 0, dated, done);
+        };
+        const auto make = [&](auto done) { vfs.mkdir(caller, kRootInode, "new", 0755, done); };
+        const auto reserve = [&](auto done) { vfs.fallocate(caller, other.handle, 0, 0, 9, done); };
+        SUBCASE("open") { CHECK(t.a.open(t.ino).code() == expected); }
+        SUBCASE("create") { CHECK(t.a.create("new").code() == expected); }
+        SUBCASE("mkdir") { CHECK(t.a.wait<Attr>(make).code() == expected); }
+        SUBCASE("write") { CHECK(t.a.write(other.handle, 0, {2}).code() == expected); }
+        SUBCASE("utimes") { CHECK(t.a.wait<Attr>(date).code() == expected); }
+        SUBCASE("fallocate") { CHECK(t.a.status(reserve).code() == expected); }
+    };
     SUBCASE("the kernel tells late that it was the last descriptor") {
         t.a.loop.after(kLastCloseLate / 2,
                        [&] { t.a.vfs->release(p.handle, [](const Status&) {}); });
-        CHECK(t.a.open(t.ino).is_ok());
+        check_changes(Errc::ok);
     }
-    SUBCASE("it was not") { CHECK(t.a.open(t.ino).code() == Errc::io); }
+    SUBCASE("it was not") { check_changes(Errc::io); }
 }
 
 TEST_CASE("an administrator who names a locked file wrongly is told how to name it") {

@@ -176,6 +176,40 @@ TEST_CASE("mapped stores: a refused page is a loss") {
     }
 }
 
+TEST_CASE("mapped stores: a page that is written through fails only with its own write-back") {
+    SparseMapping t;
+    REQUIRE(t.remote.truncate(t.ino, 2 * t.kSize, t.remote.open(t.ino)->handle).is_ok());
+    const HandleId locked = t.local.create("locked")->handle;
+    const auto lock = [&](auto done) {
+        t.local.vfs->lock({}, locked, Lock{.type = LockType::write}, LockWish::wait, done);
+    };
+    REQUIRE(t.local.wait<Lock>(lock).is_ok());  // F5
+    const auto write_pages = [&](size_t bytes) {
+        return t.local.wait<uint64_t>([&](auto done) {
+            const Buffer data = Buffer::copy_of(View(pattern(1, bytes)));
+            t.local.vfs->write(
+                {}, t.handle, t.kStored, data, done, Append::no, Sync::none, Way::of_page);
+        });
+    };
+    Errc error = Errc::nospc;
+    SUBCASE("after a failed write-back") {
+        t.cluster.fill_chunkds();
+        t.cluster.run_for(3 * kSecond);
+        CHECK(write_pages(t.kSize).code() == error);
+        t.cluster.empty_disks();
+    }
+    SUBCASE("after a refused page") {
+        error = Errc::rofs;
+        REQUIRE(t.cluster.admin({"POST", "/synceronly", {{"enable", true}}}).is_ok());
+        CHECK(write_pages(kBlockSize).code() == error);
+        REQUIRE(t.cluster.admin({"POST", "/synceronly", {{"enable", false}}}).is_ok());
+    }
+    t.cluster.run_for(kMinute);
+    CHECK(write_pages(kBlockSize).is_ok());
+    CHECK(t.read_remotely(t.ino) == t.page);
+    CHECK(t.local.fsync(t.handle).code() == error);
+}
+
 TEST_CASE("mapped stores: a read-only volume serves pages until a program stores into one") {
     SparseMapping t;
     REQUIRE(t.cluster.admin({"POST", "/synceronly", {{"enable", true}}}).is_ok());
