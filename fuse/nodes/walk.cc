@@ -2,6 +2,7 @@
 #include "fuse/nodes/walk.h"
 
 #include <fcntl.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -31,6 +32,7 @@ int Walk::run(const std::string& mount_point, dev_t device, const std::string& p
     int error = 0;
     std::thread([&] {
         close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_UNSHARE);
+        prctl(PR_SET_NAME, kThreadName);
         thread_ = gettid();
         error = go(mount_point, device, path);
     }).join();
@@ -72,7 +74,7 @@ void Walk::replay(int root, const Step& step) {
     replays_ = number_of(to) == step.parent_number && old_parent != step.parent_number &&
                (by_handle || old_parent == step.old_parent_number);
     if (replays_) {
-        use_group(kReplayGroup);  // after a crash, root's successor then refuses the rename
+        use_group(kReplayGroup);  // root's second mark, which needs no /proc
         renameat2(from, name.c_str(), to, step.place.name.c_str(), RENAME_NOREPLACE);
         use_group(getegid());
     }

@@ -22,6 +22,9 @@ namespace lumeofs::fusefs {
 
 class Walk {
 public:
+    // The thread may outlive a crash. A successor knows it by this name, and refuses its rename.
+    static constexpr char kThreadName[] = "lumeofs-walk";
+
     // A directory that the thread was told of.
     struct Step {
         InodeId directory;

@@ -258,9 +258,11 @@ void rename_entry(fuse_req_t req,
                   unsigned int flags) {
     Session& s = session_of(req);
     const Place from{s.node(parent), name}, to{s.node(new_parent), new_name};
-    // A replay must never reach the cluster, also if a forced unmount ends its walk meanwhile.
-    MovedDirectories* moved = s.moved_directories();
-    const bool replayed = moved && moved->walk_by(fuse_req_ctx(req)->pid);
+    // A replay must never reach the cluster, also if a forced unmount ends its walk meanwhile, or
+    // if its client has crashed.
+    const pid_t thread = fuse_req_ctx(req)->pid;
+    const bool replayed = s.is_own_walk(thread) || (s.is_successor() && flags == RENAME_NOREPLACE &&
+                                                    command_of(thread) == Walk::kThreadName);
     s.run_change(req, "rename", {parent, new_parent}, [=, &s](RequestPtr r) {
         const bool exchange = (flags & RENAME_EXCHANGE) != 0;
         const auto answer = [=, &s](InodeId unlisted, const Status& status) {

@@ -73,6 +73,7 @@ public:
     void abort();  // the connection; thread-safe
     void restore(wire::SavedMountT& state);
     dev_t device() const { return device_; }
+    bool is_successor() const { return is_successor_; }
     bool follows_crash() const { return follows_crash_; }
 
     // Serves until the file system is unmounted, or stop() is called (from another thread).

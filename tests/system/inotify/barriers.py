@@ -106,13 +106,18 @@ def stray_walk(_: Lab) -> None:
     with watching("noinotify", preloaded()) as (mount, there):
         hold_walk(mount.path, there)
         assert release_call() == 0
-        names = hold_walk(mount.path, there)
-        crash_beside_held_call(mount)
-        for name in names:  # the cluster would now accept the rename
-            sh(f"cd {there}; mv new/{name} .; mkdir old/{name}; sync old")
-        error = release_call()
-        assert changes_by_watcher(there) == []
-        assert error in (errno.EPERM, errno.ENOMEM)
+        for has_group in (True, False):  # only root's client can take the group of replays
+            names = hold_walk(mount.path, there)
+            if not has_group:
+                os.mkdir("marks/anonymous")
+                time.sleep(0.6)  # the guard gives up on clients that die at once
+            crash_beside_held_call(mount)
+            for name in names:  # the cluster would now accept the rename
+                sh(f"cd {there}; mv new/{name} .; mkdir old/{name}; sync old")
+            error = release_call()
+            assert changes_by_watcher(there) == []
+            assert error in (errno.EPERM, errno.ENOMEM)
+            until(lambda: len(mount.clients()) == 1)
 
 
 def handover(_: Lab) -> None:
