@@ -112,6 +112,10 @@ bool KnownNodes::was_elsewhere_lately(InodeId ino) const {
     return it != nodes_.end() && loop_.now() < it->second.elsewhere_until;
 }
 
+bool KnownNodes::has_moved_lately(InodeId ino) const {
+    return was_elsewhere_lately(ino) && loop_.now() - nodes_.at(ino).moved_at < kRest;
+}
+
 std::optional<Place> KnownNodes::place_of(InodeId ino) const {
     const auto it = nodes_.find(ino);
     if (it == nodes_.end() || !is_at(ino, it->second.place)) return std::nullopt;

@@ -55,6 +55,7 @@ public:
     // May the kernel have this directory in another parent?
     bool is_elsewhere(const client::Attr& attr, const Place& place) const;
     bool was_elsewhere_lately(InodeId ino) const;  // within kRest
+    bool has_moved_lately(InodeId ino) const;      // likewise, and to another parent in the cluster
     // Of a directory: the name that the kernel has for it now.
     std::optional<Place> place_of(InodeId ino) const;
     InodeId at(const Place& place) const;  // the directory that was named there last, if any

@@ -13,7 +13,24 @@ void SecondTries::first(pid_t thread, InodeId directory, const Place& place) {
     tries_[thread] = {directory, place, now + kBetweenTriesMax, is_last};
 }
 
+void SecondTries::watch(pid_t thread, InodeId directory, const Place& place) {
+    const Nanos now = loop_.now();
+    std::erase_if(watched_, [now](const auto& one) { return one.second.until <= now; });
+    watched_[thread] = {directory, place, now + kBetweenTriesMax};
+}
+
+// One that has failed becomes a first try.
+void SecondTries::check_watched(pid_t thread, const Place& asked) {
+    const auto found = watched_.extract(thread);
+    if (!found) return;
+    const Try& its = found.mapped();
+    if (loop_.now() >= its.until || asked.parent == its.directory || asked == its.place) return;
+    if (known_.at(its.place) == its.directory) known_.may_be_at(its.directory, its.place);
+    tries_[thread] = its;
+}
+
 InodeId SecondTries::missed(pid_t thread, const Place& asked) {
+    check_watched(thread, asked);
     auto found = tries_.extract(thread);
     if (!found || loop_.now() >= found.mapped().until) return {};
     const InodeId node = asked.parent;
@@ -31,10 +48,15 @@ InodeId SecondTries::missed(pid_t thread, const Place& asked) {
     return its.directory;
 }
 
+void SecondTries::succeeded(pid_t thread) {
+    tries_.erase(thread);
+    watched_.erase(thread);
+}
+
 void SecondTries::ends_soon(pid_t thread) {
     const auto it = tries_.find(thread);
     if (it == tries_.end()) return;
-    it->second.until = std::min(it->second.until, loop_.now() + kBetweenTriesMax);
+    it->second.until = std::min(it->second.until, loop_.now() + kCallEndMax);
 }
 
 bool SecondTries::is_second(pid_t thread) const {

@@ -12,6 +12,9 @@
 // 3. If the second try meets a moved directory all the same, it gets a stand-in (known_nodes.h).
 //    A call that would keep the directory gets none, and may fail.
 //
+// Step 1 can mislead: a look-up may confirm a name from which a slow thread then moves the
+// directory. So after a move, tries are *watched* even if the place is sure. A failure ends that.
+//
 // single-thread: the loop.
 #pragma once
 
@@ -26,16 +29,18 @@ namespace lumeofs::fusefs {
 
 class SecondTries {
 public:
-    static constexpr Nanos kBetweenTriesMax = kSecond;
+    static constexpr Nanos kBetweenTriesMax = 10 * kSecond;  // a busy host stalls for seconds
+    static constexpr Nanos kCallEndMax = kSecond;
     // A second try may wait for the lock of a rename, and that for the cluster.
     static constexpr Nanos kWaitMax = kMinute;
 
     SecondTries(const Loop& loop, KnownNodes& known) : loop_(loop), known_(known) {}
 
     void first(pid_t thread, InodeId directory, const Place& place);
+    void watch(pid_t thread, InodeId directory, const Place& place);  // a second try stays one
     // A look-up, or without a name a GETATTR. Answers the directory to lead the kernel to, if any.
     InodeId missed(pid_t thread, const Place& asked);
-    void succeeded(pid_t thread) { tries_.erase(thread); }  // its call is past its look-ups
+    void succeeded(pid_t thread);        // its call is past its look-ups
     void ends_soon(pid_t thread);        // it has found nothing, or has passed a stand-in
     bool is_second(pid_t thread) const;  // as of its last question
 
@@ -48,9 +53,11 @@ private:
         bool failed = false;
     };
 
+    void check_watched(pid_t thread, const Place& asked);
+
     const Loop& loop_;
     KnownNodes& known_;
-    std::map<pid_t, Try> tries_;
+    std::map<pid_t, Try> tries_, watched_;
 };
 
 }  // namespace lumeofs::fusefs

@@ -38,6 +38,15 @@ void answer_moved(Request& request, client::Attr attr, const Place& place) {
     request.entry(attr, place);
 }
 
+// The thread's next question shows whether the kernel has it at that place.
+void answer_watched(Request& request, client::Attr attr, const Place& place) {
+    Session& s = request.session();
+    attr.attr_time = 0;
+    s.second_tries().watch(request.caller().pid, attr.ino, place);
+    s.forget_attributes(place.parent);
+    request.entry(attr, place);
+}
+
 // For a replay (walk.h). False if it is none, or another directory has taken that name here.
 bool answer_old_name(Request& request, const Place& place) {
     Walk* walk = walk_of(request);
@@ -90,12 +99,14 @@ void answer_look_up(Request& request, const Result<client::Attr>& attr, const Pl
         if (walk->needs_room_for(attr->ino)) return request.error(Status(Errc::noent));
         walk->take_step(step_to(s, *attr, place));
     }
-    // We may be sure too early. Other calls then move the directory themselves; a rename cannot.
+    // We may be sure too early. Other calls then wait in their second try; a rename cannot.
     const KnownNodes& known = s.known_nodes();
-    const bool moved =
-        known.is_elsewhere(*attr, place) ||
-        (known.was_elsewhere_lately(attr->ino) && is_renaming(request.call.value_or(SystemCall())));
-    moved ? answer_moved(request, *attr, place) : request.entry(*attr, place);
+    const SystemCall call = request.call.value_or(SystemCall());
+    const bool moved = known.is_elsewhere(*attr, place) ||
+                       (known.was_elsewhere_lately(attr->ino) && is_renaming(call));
+    if (moved) return answer_moved(request, *attr, place);
+    const bool is_watched = passes_through(call) && known.has_moved_lately(attr->ino);
+    is_watched ? answer_watched(request, *attr, place) : request.entry(*attr, place);
 }
 
 // For a directory on the move, the answer depends on the caller's system call. Finding that takes

@@ -33,6 +33,7 @@ TEST_CASE("a thread's next question says whether the kernel has moved the direct
         CHECK(known.place_of(dir.ino) == place);
     }
     SUBCASE("it has not: the second try waits, once") {
+        wait(2 * kSecond);  // the host is overloaded
         CHECK(tries.missed(kThread, root) == dir.ino);
         CHECK(!tries.missed(kThread, root));
         CHECK(tries.is_second(kThread));
@@ -51,7 +52,7 @@ TEST_CASE("a thread's next question says whether the kernel has moved the direct
         SUBCASE("it passes a stand-in") {
             tries.missed(kThread, {known.add_stand_in(dir.ino, place), ""});
             CHECK(tries.is_second(kThread));
-            wait(SecondTries::kBetweenTriesMax);
+            wait(SecondTries::kCallEndMax);
             tries.missed(kThread, root);
         }
         SUBCASE("it fails too, and the thread looks at the directory by its handle") {
@@ -62,6 +63,36 @@ TEST_CASE("a thread's next question says whether the kernel has moved the direct
     }
     CHECK(!tries.is_second(kThread));
     CHECK(!tries.missed(kThread, root));
+}
+
+TEST_CASE("a try that fails at a sure place shows that a slow thread has moved the directory") {
+    FakeLoop loop;
+    KnownNodes known(loop, 0);
+    SecondTries tries(loop, known);
+    constexpr pid_t kThread = 7;
+    const Place root{InodeId{1}, ""}, itself{InodeId{5}, ""}, place{InodeId{2}, "d"};
+    client::Attr dir;
+    dir.ino = InodeId{5};
+    dir.mode = 0040755;
+    known.named(dir, {root.parent, "d"});
+    known.named(dir, place);
+    REQUIRE(known.arrived(dir.ino, place));
+    REQUIRE(known.has_moved_lately(dir.ino));
+
+    tries.watch(kThread, dir.ino, place);
+    CHECK(!tries.missed(kThread, itself));
+    CHECK(!known.is_elsewhere(dir, place));
+
+    tries.watch(kThread, dir.ino, place);
+    CHECK(tries.missed(kThread, root) == dir.ino);
+    CHECK(known.is_elsewhere(dir, place));
+    tries.watch(kThread, InodeId{6}, {InodeId{2}, "other"});
+    CHECK(tries.is_second(kThread));
+
+    loop.after(KnownNodes::kRest, [] {});
+    loop.step();
+    known.named(dir, place);  // doubt alone does not prolong the watch
+    CHECK(!known.has_moved_lately(dir.ino));
 }
 
 }  // namespace lumeofs::fusefs
