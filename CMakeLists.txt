@@ -7,7 +7,7 @@
 #   -DLUMEO_PROFILE=generate|use       the simulation for long campaigns (scripts/dev seeds)
 #   -DLUMEO_PLANTED_BUGS=ON            builds the planted bugs of tests/sim (never for production)
 cmake_minimum_required(VERSION 3.25)
-project(lumeofs VERSION 0.3.0 LANGUAGES C CXX)
+project(lumeofs VERSION 0.4.0 LANGUAGES C CXX)
 
 if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE RelWithDebInfo)

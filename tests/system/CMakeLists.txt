@@ -137,9 +137,10 @@ lumeo_cluster_test(compat_interfaces 30 tests/system/compat/interfaces)
 lumeo_cluster_test(disks_format_2 20 LONG upgrade tests/system/disks/released_data 0.2.0)
 lumeo_cluster_test(upgrade 75 tests/system/upgrade/run --short)
 lumeo_cluster_test(upgrade_from_release 700 LONG upgrade tests/system/upgrade/from-release)
+lumeo_cluster_test(upgrade_from_0.3.0 700 LONG upgrade tests/system/upgrade/from-release fcdcd136)
 lumeo_cluster_test(upgrade_from_0.2.0 700 LONG old-releases tests/system/upgrade/from-release 53765be)
 lumeo_cluster_test(upgrade_from_3cbf8ef 700 LONG old-releases tests/system/upgrade/from-release 3cbf8ef)
 lumeo_cluster_test(migration 600 LONG old-releases tests/system/compat/migration)
 # These compile a release first, which would starve another suite's cluster.
-set_tests_properties(upgrade_from_release upgrade_from_0.2.0 upgrade_from_3cbf8ef migration
-    inotify_from_release PROPERTIES RUN_SERIAL ON)
+set_tests_properties(upgrade_from_release upgrade_from_0.3.0 upgrade_from_0.2.0
+    upgrade_from_3cbf8ef migration inotify_from_release PROPERTIES RUN_SERIAL ON)

@@ -3,4 +3,4 @@ apiVersion: v2
 name: lumeofs-csi
 description: The Kubernetes (CSI) driver of LumeoFS
 type: application
-version: 0.3.0
+version: 0.4.0
