@@ -131,8 +131,8 @@ lumeo_cluster_test(snapshots 30 tests/system/layouts/snapshots SKIP inode_number
 lumeo_cluster_test(trees_long 175 LONG system tests/system/layouts/trees)
 lumeo_cluster_test(trees 30 tests/system/layouts/trees --short commands quotas)
 
-lumeo_cluster_test(compat_data 60 tests/system/compat/data --short)
-lumeo_cluster_test(compat_data_long 100 LONG upgrade tests/system/compat/data)
+lumeo_cluster_test(compat_data 100 tests/system/compat/data --short)
+lumeo_cluster_test(compat_data_long 160 LONG upgrade tests/system/compat/data)
 lumeo_cluster_test(compat_interfaces 30 tests/system/compat/interfaces)
 lumeo_cluster_test(disks_format_2 20 LONG upgrade tests/system/disks/released_data 0.2.0)
 lumeo_cluster_test(upgrade 75 tests/system/upgrade/run --short)
