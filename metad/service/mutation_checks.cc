@@ -12,7 +12,8 @@ namespace lumeofs::metad {
 Status check_asker(Leader& leader, SessionId id, const wire::MutationOpUnion& op) {
     const LiveSession* session = leader.clients.sessions.active(id);
     if (!session) return Status(Errc::no_session, "the session was ended");
-    if (session->lapse == Lapse::committed) return Status(Errc::unavailable, "attach first");
+    if (!session->peer || session->lapse == Lapse::committed)
+        return Status(Errc::unavailable, "attach first");
     if (leader.passes.has_ended(session->credential)) return Status(Errc::acces);
     // A file must not be emptied for a rewrite that cannot follow.
     if (op.AsSetAttr() && wire::footprint_of(op).may_cut)

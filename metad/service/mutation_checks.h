@@ -10,7 +10,8 @@
 
 namespace lumeofs::metad {
 
-// A mount that has lapsed may be dead, and its host at work again. If it lives, it asks anew.
+// A mount that has hung up or lapsed may be dead, and its programs at work again (U8). If it lives,
+// it asks anew.
 Status check_asker(Leader& leader, SessionId id, const wire::MutationOpUnion& op);
 
 // Metads without Feature::loss_marks would ignore a mark, but raise the file's version. So in their

@@ -584,6 +584,35 @@ TEST_CASE("an unmount stores a mark whose first request failed with another loss
 
 // --- programs that survive a restart
 
+TEST_CASE("a change that waits at the leader is not begun while its client is gone (U8)") {
+    Losing t;
+    t.append(t.create_new(kRootInode, kWriteOnly));
+    t.restart();  // the removal waits for the old session's lease
+    t.cluster.run_for(3 * kSecond);
+    std::optional<Errc> removal;
+    t.mount->vfs->unlink(
+        t.mount->caller, kRootInode, "new", [&](const Status& status) { removal = status.code(); });
+    t.cluster.run_for(100 * kMillisecond);
+    REQUIRE(!removal);
+    SUBCASE("a restarted client's program has seen the file again") {
+        t.restart();
+        REQUIRE(t.mount->find(kRootInode, "new").is_ok());
+        t.cluster.run_for(kMinute);
+        CHECK(t.other.find(kRootInode, "new").is_ok());
+    }
+    SUBCASE("a client that returns asks again") {
+        for (const auto& server : t.cluster.servers().processes())
+            t.cluster.network.reset_links(t.mount->id, server->id);
+        t.cluster.run_for(kMillisecond);
+        t.isolate();
+        t.cluster.run_for(3 * kSecond);
+        t.isolate(false);
+        REQUIRE(t.mount->turn([&] { return removal.has_value(); }));
+        CHECK(removal == Errc::ok);
+        CHECK(t.other.find(kRootInode, "new").code() == Errc::noent);
+    }
+}
+
 TEST_CASE("a restart is invisible as soon as the last change is committed") {
     Losing t;
     const auto committed = [&t](uint64_t size) {
