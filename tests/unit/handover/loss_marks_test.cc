@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+// The mark of a file that has lost data (L2), for each cause of a loss.
+#include "tests/unit/handover/loss_fixture.h"
+
+namespace lumeofs::client_test {
+namespace {
+
+TEST_CASE("a file that lost data gets no new name on any host, but can be removed (L2)") {
+    for (const Cause cause : kCauses) {
+        CAPTURE(cause);
+        Losing t;
+        t.lose_closed_file(cause);
+        t.check_marked(t.as(kColleague), error_of(cause));
+        t.settle();
+        CHECK(t.status().marked.empty());
+        t.check_marked(t.as(kColleague));
+        t.check_marked(t.other);
+        CHECK(t.other.open(t.file, 0).code() == Errc::io);
+        CHECK(t.as(kAuthor).unlink(t.parent, "new").is_ok());  // in spite of the fence
+        CHECK_FALSE(t.mount->vfs->parts().losses().has(client::LossKind::refusal));
+    }
+}
+
+TEST_CASE("a mark ends with a rewrite or a touch, and with nothing else (L2)") {
+    for (const Cause cause : kCauses) {
+        CAPTURE(cause);
+        Losing t;
+        t.mark(cause);
+        t.accept(0);
+        for (Namer* user : {&t.as(kAuthor), &t.other}) {
+            CHECK(t.elsewhere(t.file).size() == kPiece);
+            REQUIRE(user->set_mode(t.file, 0640).is_ok());
+            REQUIRE(t.touch(*user, FileTime::of(kDay)) == Errc::ok);
+            REQUIRE(user->close(user->open(t.file)->handle).is_ok());
+            t.check_marked(*user);
+        }
+        // The cluster's mark does not depend on the cause, so one kind of end for each is enough.
+        switch (cause) {
+            case Cause::restart: t.rewrite(*t.mount, 0); break;
+            case Cause::conflict: t.rewrite(t.other); break;
+            case Cause::write_back: REQUIRE(t.touch(*t.mount) == Errc::ok); break;
+            case Cause::ended_session: REQUIRE(t.touch(t.other) == Errc::ok); break;
+        }
+        t.settle();
+        CHECK(t.other.link(t.file, kRootInode, "second").is_ok());
+        CHECK(t.publish(*t.mount) == Errc::ok);
+    }
+}
+
+TEST_CASE("a file that is rewritten or touched right after its loss is not marked later (L2)") {
+    for (const Cause cause : causes(Cause::restart)) {
+        for (const bool touches : {false, true}) {
+            CAPTURE(cause);
+            CAPTURE(touches);
+            Losing t;
+            t.lose_closed_file(cause);
+            Namer& user = t.as(kColleague);
+            // Somebody must hear of the loss first.
+            CHECK((touches ? t.touch(user) : user.open(t.file).code()) == error_of(cause));
+            if (touches) REQUIRE(t.touch(user) == Errc::ok);
+            if (!touches) t.rewrite(user);
+            t.settle();
+            CHECK(t.publish(t.other) == Errc::ok);
+            if (!touches) CHECK(t.elsewhere(t.file) == pattern(2, 50));
+        }
+    }
+}
+
+TEST_CASE("a file that was lost after its close is replaced at the first attempt") {
+    Losing t;
+    t.lose_closed_file(Cause::restart);
+    t.rewrite(t.as(kAuthor));
+    CHECK(t.mount->open(t.file, 0).is_ok());
+    CHECK(t.elsewhere(t.file) == pattern(2, 50));
+}
+
+TEST_CASE("a writer that goes on after a failed write-back does not end the mark (L2)") {
+    Losing t;
+    const HandleId handle = t.lose_open_file(Cause::write_back, kWriteOnly);
+    CHECK(t.mount->write(handle, 2 * kPiece, kOneByte).code() == Errc::fbig);
+    t.append(handle, 2 * kPiece);
+    t.settle();
+    t.append(handle, 3 * kPiece);
+    t.check_marked(t.as(kColleague), Errc::fbig);
+    CHECK(t.close(handle) == Errc::fbig);
+    t.settle();
+    t.check_marked(t.other);
+}
+
+TEST_CASE("a file that another host rewrote during the outage is not marked (L2)") {
+    for (const bool ends_session : {false, true}) {
+        CAPTURE(ends_session);
+        Losing t;
+        const HandleId handle = t.create_new(kRootInode, kReadWrite);
+        t.append(handle);
+        REQUIRE(t.mount->sync_all().is_ok());
+        t.lose(ends_session ? Cause::ended_session : Cause::conflict, t.file, [&] {
+            t.append(handle, kPiece);
+            t.rewrite(t.other);
+        });
+        CHECK(t.close(handle) == Errc::io);
+        t.settle();
+        CHECK(t.other.link(t.file, kRootInode, "second").is_ok());
+        CHECK(t.publish(*t.mount) == Errc::ok);
+        CHECK(t.elsewhere(t.file) == pattern(2, 50));
+    }
+}
+
+TEST_CASE("a log that lost only appends can be rotated (L2)") {
+    for (const Cause cause : causes(Cause::write_back)) {
+        CAPTURE(cause);
+        Losing t;
+        REQUIRE(t.close(t.create_new(kRootInode, kWriteOnly)) == Errc::ok);
+        const HandleId log = t.create_new(kRootInode, kWriteOnly | OpenMode::kAppend);
+        t.append(log);
+        REQUIRE(t.mount->sync_all().is_ok());
+        t.lose(cause, t.file, [&] { t.append(log); });
+        t.settle();
+        CHECK(t.as(kColleague).rename(kRootInode, "new", kRootInode, "log.1").is_ok());
+        CHECK(t.other.rename(kRootInode, "log.1", kRootInode, "data").is_ok());
+        CHECK(t.refused(kAuthor) == kDestructive);
+    }
+}
+
+TEST_CASE("in cluster format 3 the mount keeps the mark, through crashes and upgrades (L2)") {
+    for (const Cause cause : kCauses) {
+        CAPTURE(cause);
+        Losing t({.format = 3});
+        t.mark(cause);
+        t.restart();
+        t.settle();
+        t.replace_client();
+        t.settle();
+        CHECK(t.status().marked == std::vector{t.file});
+        CHECK((t.cluster.committed(t.file).flags & InodeFlags::kLostData) == 0);
+        REQUIRE(t.touch(*t.mount, FileTime::of(kDay)) == Errc::ok);
+        t.check_marked(t.as(kColleague), error_of(cause));
+        switch (cause) {
+            case Cause::restart: t.rewrite(t.other); break;
+            case Cause::conflict: REQUIRE(t.other.unlink(kRootInode, "new").is_ok()); break;
+            case Cause::write_back: t.rewrite(*t.mount); break;
+            case Cause::ended_session: REQUIRE(t.touch(*t.mount) == Errc::ok); break;
+        }
+        REQUIRE(t.cluster.run_until([&] { return t.status().marked.empty(); }, kMinute));
+        CHECK(t.publish(*t.mount) == (cause == Cause::conflict ? Errc::noent : Errc::ok));
+    }
+}
+
+}  // namespace
+}  // namespace lumeofs::client_test
