@@ -123,8 +123,13 @@ TEST_CASE("a program that has lost its lock changes nothing until it closes the 
 }
 
 TEST_CASE("a program that has lost its lock may go on as soon as it has closed the file") {
-    TwoMounts t;
+    constexpr uint64_t kShared = 2 * kInlineMax;
+    ClientOptions cloning;
+    cloning.clone_min = kShared;
+    TwoMounts t(1, cloning);
     Program p(t.a, t.ino, 7);
+    const HandleId source = t.a.open(t.a.written("source", pattern(1, kShared)))->handle;
+    const HandleId target = t.a.create("target")->handle;
     const Opened other = *t.a.create("other");
     REQUIRE(t.a.write(other.handle, 0, {1}).is_ok());
     REQUIRE(p.set(LockType::write) == Errc::ok);
@@ -142,12 +147,19 @@ TEST_CASE("a program that has lost its lock may go on as soon as it has closed t
         };
         const auto make = [&](auto done) { vfs.mkdir(caller, kRootInode, "new", 0755, done); };
         const auto reserve = [&](auto done) { vfs.fallocate(caller, other.handle, 0, 0, 9, done); };
+        const auto copy = [&](auto done) {
+            vfs.copy_file_range(caller, source, 0, target, 0, kShared, done);
+        };
         SUBCASE("open") { CHECK(t.a.open(t.ino).code() == expected); }
         SUBCASE("create") { CHECK(t.a.create("new").code() == expected); }
         SUBCASE("mkdir") { CHECK(t.a.wait<Attr>(make).code() == expected); }
         SUBCASE("write") { CHECK(t.a.write(other.handle, 0, {2}).code() == expected); }
         SUBCASE("utimes") { CHECK(t.a.wait<Attr>(date).code() == expected); }
         SUBCASE("fallocate") { CHECK(t.a.status(reserve).code() == expected); }
+        SUBCASE("copy_file_range that shares a chunk") {
+            CHECK(t.a.wait<uint64_t>(copy).code() == expected);
+            CHECK(vfs.status().bytes_shared == (expected == Errc::ok ? kShared : 0));
+        }
     };
     SUBCASE("the kernel tells late that it was the last descriptor") {
         t.a.loop.after(kLastCloseLate / 2,
