@@ -145,7 +145,7 @@ std::string why_never_spare_chunkd(Call& call,
                                    const std::string& name,
                                    size_t running,
                                    uint64_t needed) {
-    if (running == 1) return name + " is the only chunk server";
+    if (running == 1) return name + " is the only running chunk server";
     if (running <= needed) {
         return format("{} is one of only {} running chunk servers, and writing needs {}",
                       name,

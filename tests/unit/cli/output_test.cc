@@ -236,6 +236,17 @@ TEST_CASE("output: upgrade refuses at once if the cluster can never spare a node
     CHECK(metad.printed("next: lumeofs upgrade --anyway"));
 }
 
+TEST_CASE("output: upgrade counts the running chunk servers, and not those in maintenance") {
+    ScriptedMetad metad;
+    metad.reply("GET /upgrade", R"({"nodes": [
+        {"id": "datanode-1", "role": "chunkd", "restart_needed": true},
+        {"id": "datanode-2", "role": "chunkd", "trouble": "it is offline"}]})");
+    metad.reply("GET /nodes/datanode-2", R"({"until_at": "2030-01-01T00:00:00Z"})");
+    metad.reply("GET /raft/members", R"({"members": []})");
+    CHECK(metad.run(upgrade) == 1);
+    CHECK(metad.printed("nothing was restarted: datanode-1 is the only running chunk server"));
+}
+
 TEST_CASE("output: upgrade returns when the status no longer shows its restarts") {
     ScriptedMetad metad;
     const Json node = {{"id", "datanode-1"},
