@@ -42,7 +42,7 @@ std::vector<Json> with_nodes(std::vector<Json> chunks, std::string_view key) {
         }
         chunk.set("nodes", format("{}", fmt::join(nodes, " ")));
         if (!classes.empty() && std::ranges::count(classes, classes.front()) == std::ssize(classes))
-            classes.resize(1);
+            classes.erase(classes.begin() + 1, classes.end());
         chunk.set("class", format("{}", fmt::join(classes, ",")));
         chunk.set("layout", layout_text(chunk));
     }
