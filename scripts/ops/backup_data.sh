@@ -26,6 +26,7 @@ members=$(lumeofs raft members)
 metads=$(echo "$members" | awk '$2 ~ /:[0-9]+$/ { printf "%s%s", comma, $2; comma = "," }')
 (umask 077 && mkdir -p "$dir")
 dir=$(cd "$dir" && pwd)
+[ ! -e "$dir/$name" ] || { echo "$dir/$name exists already; run this again in a moment" >&2; exit 1; }
 mkdir "$dir/$name.part"
 place=$(mktemp -d)
 end() {
