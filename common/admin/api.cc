@@ -111,14 +111,17 @@ ApiAnswer api_error(const Status& status) {
         {Errc::toobig, 413, "too_large"},    {Errc::io, 500, "failed"},
         {Errc::nosys, 501, "not_available"}, {Errc::not_leader, 503, "no_leader"},
         {Errc::nospc, 507, "no_space"},      {Errc::dquot, 507, "over_quota"},
-        {Errc::mlink, 409, "conflict"},
+        {Errc::mlink, 409, "conflict"},      {Errc::rofs, 409, "conflict"},
+        {Errc::xdev, 409, "conflict"},       {Errc::opnotsupp, 409, "conflict"},
+        {Errc::fbig, 409, "conflict"},       {Errc::range, 409, "conflict"},
+        {Errc::overflow, 409, "conflict"},   {Errc::nodata, 409, "conflict"},
     };
     const std::string text =
         status.text().empty() ? errc_text(status.code()) : std::string(status.text());
     for (const auto& row : kCodes) {
         if (row.errc == status.code()) return api_error(row.status, row.code, text);
     }
-    return api_error(503, "unavailable", text);
+    return api_error(503, "unavailable", text);  // callers repeat the request
 }
 
 ApiAnswer not_leader(const std::string& leader) {
