@@ -2,11 +2,11 @@
 #include "common/base/log.h"
 
 #include "common/base/log_scope.h"
+#include "common/base/syslog_sink.h"
 #include "common/base/text.h"
 
 #include <spdlog/sinks/basic_file_sink.h>
 #include <spdlog/sinks/stdout_sinks.h>
-#include <spdlog/sinks/syslog_sink.h>
 #include <spdlog/spdlog.h>
 #include <strings.h>
 
@@ -41,9 +41,8 @@ std::shared_ptr<spdlog::logger> make_logger(const LogOptions& options) {
     std::shared_ptr<spdlog::sinks::sink> sink;
     if (options.file.empty()) {
         sink = std::make_shared<spdlog::sinks::stderr_sink_mt>();
-    } else if (options.file == "syslog:") {  // syslog(3), which adds time, program and process
-        sink = std::make_shared<spdlog::sinks::syslog_sink_mt>(
-            options.program, LOG_PID, LOG_DAEMON, false);
+    } else if (options.file == "syslog:") {
+        sink = std::make_shared<SyslogSink>();
     } else {
         sink = std::make_shared<spdlog::sinks::basic_file_sink_mt>(options.file);
     }

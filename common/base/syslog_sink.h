@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+// Sends log lines to the host's log service, for log.cc. syslog(3) would wait for a hung service
+// without limit, and stop the event loop that logs. This sink waits once for kPatience, then drops
+// lines until the service reads again, and reports their number.
+#pragma once
+
+#include <fmt/format.h>
+#include <spdlog/sinks/base_sink.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <syslog.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <ctime>
+#include <mutex>
+#include <string>
+#include <utility>
+
+namespace lumeofs {
+
+class SyslogSink final : public spdlog::sinks::base_sink<std::mutex> {
+public:
+    ~SyslogSink() override { disconnect(); }
+
+private:
+    static constexpr timeval kPatience{0, 500'000};
+
+    void sink_it_(const spdlog::details::log_msg& message) override {
+        if (dropped_ != 0) {
+            const std::string note = fmt::format("syslog did not take {} lines", dropped_);
+            if (deliver({message.time, {}, message.logger_name, spdlog::level::warn, note}))
+                dropped_ = 0;
+        }
+        if (dropped_ != 0 || !deliver(message)) ++dropped_;
+    }
+
+    void flush_() override {}
+
+    bool deliver(const spdlog::details::log_msg& message) {
+        constexpr int kPriorities[] = {LOG_DEBUG, LOG_DEBUG, LOG_INFO, LOG_WARNING, LOG_ERR};
+        const time_t seconds = spdlog::log_clock::to_time_t(message.time);
+        tm local{};
+        char stamp[32] = "";
+        if (localtime_r(&seconds, &local)) std::strftime(stamp, sizeof stamp, "%b %e %T", &local);
+        const int priority = kPriorities[std::min(message.level, spdlog::level::err)];
+        const std::string line = fmt::format("<{}>{} {}[{}]: {}",
+                                             LOG_DAEMON | priority,
+                                             stamp,
+                                             message.logger_name,
+                                             getpid(),
+                                             message.payload);
+        // A service that has restarted has a new socket.
+        if (fd_ >= 0 && send_line(line)) return true;
+        if (fd_ >= 0 && errno == EAGAIN) return false;
+        const bool is_connected = connect_as(SOCK_DGRAM) || connect_as(SOCK_STREAM);
+        if (!is_connected) disconnect();
+        return is_connected && send_line(line);
+    }
+
+    bool send_line(const std::string& line) const {
+        const size_t size = line.size() + (type_ == SOCK_STREAM ? 1 : 0);  // NUL ends a record
+        return send(fd_, line.c_str(), size, MSG_NOSIGNAL | (dropped_ ? MSG_DONTWAIT : 0)) >= 0;
+    }
+
+    bool connect_as(int type) {
+        disconnect();
+        type_ = type;
+        fd_ = socket(AF_UNIX, type | SOCK_CLOEXEC, 0);
+        const sockaddr_un address{AF_UNIX, "/dev/log"};
+        return fd_ >= 0 &&
+               setsockopt(fd_, SOL_SOCKET, SO_SNDTIMEO, &kPatience, sizeof kPatience) == 0 &&
+               connect(fd_, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
+    }
+
+    void disconnect() {
+        if (fd_ >= 0) close(std::exchange(fd_, -1));
+    }
+
+    int fd_ = -1;
+    int type_ = SOCK_DGRAM;
+    uint64_t dropped_ = 0;
+};
+
+}  // namespace lumeofs
