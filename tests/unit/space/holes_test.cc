@@ -142,12 +142,15 @@ TEST_CASE_FIXTURE(SparseCluster, "holes: appends that a commit has overtaken are
 TEST_CASE_FIXTURE(SparseCluster,
                   "quota: a second mount passes it by what one may leave uncommitted [81]") {
     limit(100 * kMebibyte);
-    const Opened f = *a.create_in(top, "f"), g = *b.create_in(top, "g");
-    REQUIRE(b.write(g.handle, 0, Bytes(1, 1)).is_ok());
+    ClientOptions options;
+    options.dirty_limit = 4 * Quotas::kUncommittedMax;  // a full buffer would commit too
+    Namer other(cluster, 3, options);
+    const Opened f = *a.create_in(top, "f"), g = *other.create_in(top, "g");
+    REQUIRE(other.write(g.handle, 0, Bytes(1, 1)).is_ok());
     REQUIRE(a.punch(f.handle, 0, 0, 96 * kMebibyte).is_ok());
     const Bytes piece(kMebibyte, 1);
     uint64_t end = 0;
-    while (b.write(g.handle, end, piece).is_ok()) end += kMebibyte;
+    while (other.write(g.handle, end, piece).is_ok()) end += kMebibyte;
     CHECK(end >= 4 * kMebibyte);
     CHECK(end <= 4 * kMebibyte + Quotas::kUncommittedMax);
 }
