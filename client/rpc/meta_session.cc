@@ -133,6 +133,7 @@ void MetaClient::on_push(size_t at, const RpcPush& push) {
 
 void MetaClient::search(std::optional<size_t> first) {
     if (phase_ == Phase::stopped) return;
+    if (ready()) LFS_LOG(info, "lost the leader at {}", metads_.address(leader_));
     phase_ = Phase::searching;
     renew_timer_.stop();
     probe_timer_.stop();
@@ -278,6 +279,7 @@ void MetaClient::go_to_group(const wire::MetaReplyT& reply) {
 
 void MetaClient::become_ready(size_t at, Nanos sent, const wire::MetaReplyT& reply) {
     const bool expired = !lease_valid();
+    LFS_LOG(info, "found the leader at {}", metads_.address(at));
     phase_ = Phase::ready;
     refusal_ = {};
     exported_ = reply.exported ? std::make_unique<wire::ExportT>(*reply.exported) : nullptr;
