@@ -188,7 +188,7 @@ void NngConnection::opened() {
 
 void NngConnection::watch_socket() {
     if (!hub_->loop_reads || !socket_.open(stream_.get())) return;
-    enable_keepalive(socket_.fd());  // NNG can enable it, but cannot set its times
+    enable_keepalive(socket_.fd(), kSendStall);  // NNG can enable it, but cannot set its times
     const bool watched = hub_->loop.watch(socket_.fd(), [weak = weak_from_this()] {
         if (auto self = std::static_pointer_cast<NngConnection>(weak.lock())) self->readable(true);
     });

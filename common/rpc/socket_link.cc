@@ -25,10 +25,9 @@ int start_connect(const std::string& host, const std::string& port) {
     if (getaddrinfo(bare_host(host).c_str(), port.c_str(), &hints, &found) != 0) return -1;
     const int fd = socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd >= 0) {
-        const int on = 1, stall_ms = NngConnection::kSendStall / kMillisecond;
+        const int on = 1;
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-        enable_keepalive(fd);
-        setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &stall_ms, sizeof stall_ms);
+        enable_keepalive(fd, NngConnection::kSendStall);
         std::ignore = ::connect(fd, found->ai_addr, found->ai_addrlen);
     }
     freeaddrinfo(found);

@@ -86,7 +86,7 @@ TEST_CASE("strangers are turned away with a line in the log, at once") {
     CHECK(lines.lines.size() <= 4);
 }
 
-TEST_CASE("both ends give up an idle connection to a dead host within two minutes") {
+TEST_CASE("both ends give up an idle or stuck connection after 30 s") {
     Pair pair(Kind::nng);
     Count peers;
     pair.serve(echo(&peers));
@@ -110,8 +110,8 @@ TEST_CASE("both ends give up an idle connection to a dead host within two minute
             continue;
         ends.insert(is_dialler);
         CHECK(get(SOL_SOCKET, SO_KEEPALIVE) == 1);
-        const int probing = get(IPPROTO_TCP, TCP_KEEPINTVL) * get(IPPROTO_TCP, TCP_KEEPCNT);
-        CHECK(get(IPPROTO_TCP, TCP_KEEPIDLE) + probing == 120);
+        CHECK(get(IPPROTO_TCP, TCP_USER_TIMEOUT) == 30'000);
+        CHECK(get(IPPROTO_TCP, TCP_KEEPIDLE) + 3 * get(IPPROTO_TCP, TCP_KEEPINTVL) == 30);
     }
     CHECK(ends.size() == 2);
     pair.end();
