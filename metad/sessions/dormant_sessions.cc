@@ -16,6 +16,7 @@ namespace {
 
 constexpr Nanos kResumableFor = kDay;
 constexpr size_t kLostLocksPerReply = 16'384;
+constexpr Nanos kNoConnectionTimeout = 20 * kSecond;  // well below NngConnection::kSendStall
 constexpr Nanos kHurriedTick = 10 * kMillisecond;
 
 }  // namespace
@@ -48,9 +49,10 @@ void DormantSessions::peer_closed(const RpcPeer* peer) {
     for (auto& [id, session] : clients_.sessions) {
         if (session.peer.get() != peer) continue;
         session.peer.reset();
-        // A leader that stalled counts silence anew, but a dormant client was not responsive.
-        session.outage.hung_up =
-            fencing_.silence(session.last_renewed) < lease && !clients_.leases.is_dormant(id);
+        // A leader that stalled counts silence anew, but its kernel may have ended the connection.
+        session.outage.hung_up = fencing_.silence(session.last_renewed) < lease &&
+                                 leader_.loop.now() - session.last_renewed < kNoConnectionTimeout &&
+                                 !clients_.leases.is_dormant(id);
         if (session.outage.hung_up && !session.ending)
             leader_.loop.after(lease - fencing_.silence(session.last_renewed) + kMillisecond,
                                leader_.guarded(hooks_.tick_sessions));

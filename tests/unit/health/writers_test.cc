@@ -178,6 +178,18 @@ TEST_CASE_FIXTURE(WriterSite, "writers: a dormant writer is reported under every
         partition();
         make_directory(top, "second");
     }
+    SUBCASE("whose connection times out just after the leader has stalled") {
+        const InodeId top = make_directory(kRootInode, "top");
+        make_directory(top, "first");
+        partition();
+        make_directory(top, "second");
+        run_for(kSessionTimeout - 3 * kSecond);
+        pause_metad(0);
+        run_for(950 * kMillisecond);  // too short to lose the leadership
+        resume_metad(0);
+        run_for(2 * kSecond);
+        writer->cut_off();
+    }
     await_dormancy();
     CHECK(problem("WRITER_DORMANT")["title"].text().starts_with("web1:/mnt "));
     restart_leader();
