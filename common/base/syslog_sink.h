@@ -33,7 +33,8 @@ private:
             if (deliver({message.time, {}, message.logger_name, spdlog::level::warn, note}))
                 dropped_ = 0;
         }
-        if (dropped_ != 0 || !deliver(message)) ++dropped_;
+        is_stalled_ = dropped_ != 0 || !deliver(message);
+        if (is_stalled_) ++dropped_;
     }
 
     void flush_() override {}
@@ -59,9 +60,12 @@ private:
         return is_connected && send_line(line);
     }
 
-    bool send_line(const std::string& line) const {
+    bool send_line(const std::string& line) {
         const size_t size = line.size() + (type_ == SOCK_STREAM ? 1 : 0);  // NUL ends a record
-        return send(fd_, line.c_str(), size, MSG_NOSIGNAL | (dropped_ ? MSG_DONTWAIT : 0)) >= 0;
+        const ssize_t sent =
+            send(fd_, line.c_str(), size, MSG_NOSIGNAL | (is_stalled_ ? MSG_DONTWAIT : 0));
+        if (sent >= 0 && std::cmp_less(sent, size)) disconnect();  // so that the record ends
+        return sent >= 0;
     }
 
     bool connect_as(int type) {
@@ -81,6 +85,7 @@ private:
     int fd_ = -1;
     int type_ = SOCK_DGRAM;
     uint64_t dropped_ = 0;
+    bool is_stalled_ = false;  // the last line was dropped
 };
 
 }  // namespace lumeofs
