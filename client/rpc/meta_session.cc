@@ -111,7 +111,7 @@ void MetaClient::on_down(size_t at, uint64_t link) {
     for (auto& [id, request] : requests_) {
         if (request.sent_on == link) request.sent_on = 0;
     }
-    if (ready() && leader_ == at) search(std::nullopt);
+    if (ready() && leader_ == at) lost_leader(nullptr);
 }
 
 void MetaClient::on_push(size_t at, const RpcPush& push) {
@@ -133,7 +133,6 @@ void MetaClient::on_push(size_t at, const RpcPush& push) {
 
 void MetaClient::search(std::optional<size_t> first) {
     if (phase_ == Phase::stopped) return;
-    if (ready()) LFS_LOG(info, "lost the leader at {}", metads_.address(leader_));
     phase_ = Phase::searching;
     renew_timer_.stop();
     probe_timer_.stop();
@@ -144,6 +143,7 @@ void MetaClient::search(std::optional<size_t> first) {
 }
 
 void MetaClient::lost_leader(const wire::MetaReplyT* reply) {
+    if (ready()) LFS_LOG(info, "lost the leader at {}", metads_.address(leader_));
     search(reply != nullptr ? metads_.learn(reply->leader, reply->leader_address) : std::nullopt);
 }
 
