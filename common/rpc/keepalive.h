@@ -8,8 +8,8 @@
 
 namespace lumeofs {
 
-// The connection then fails once the other host has acknowledged neither data nor a probe for
-// `patience`.
+// The connection then fails once the other host has acknowledged nothing, or has accepted none of
+// the waiting data, for `patience`.
 void enable_keepalive(int socket, Nanos patience);
 
 }  // namespace lumeofs
