@@ -2,11 +2,11 @@
 #include "common/base/log.h"
 
 #include "common/base/log_scope.h"
+#include "common/base/stderr_sink.h"
 #include "common/base/syslog_sink.h"
 #include "common/base/text.h"
 
 #include <spdlog/sinks/basic_file_sink.h>
-#include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 #include <strings.h>
 
@@ -40,7 +40,7 @@ std::atomic<int> g_level{static_cast<int>(LogLevel::warn)};
 std::shared_ptr<spdlog::logger> make_logger(const LogOptions& options) {
     std::shared_ptr<spdlog::sinks::sink> sink;
     if (options.file.empty()) {
-        sink = std::make_shared<spdlog::sinks::stderr_sink_mt>();
+        sink = std::make_shared<StderrSink>(options.json);
     } else if (options.file == "syslog:") {
         sink = std::make_shared<SyslogSink>();
     } else {
@@ -49,7 +49,7 @@ std::shared_ptr<spdlog::logger> make_logger(const LogOptions& options) {
     auto logger = std::make_shared<spdlog::logger>(options.program, sink);
     // Under systemd the journal has warnings and errors, too.
     if (!options.file.empty() && options.file != "syslog:" && std::getenv("NOTIFY_SOCKET")) {
-        logger->sinks().push_back(std::make_shared<spdlog::sinks::stderr_sink_mt>());
+        logger->sinks().push_back(std::make_shared<StderrSink>(options.json));
         logger->sinks().back()->set_level(spdlog::level::warn);
     }
     logger->set_level(spdlog::level::trace);

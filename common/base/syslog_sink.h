@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Sends log lines to the host's log service, for log.cc. syslog(3) would wait for a hung service
-// without limit, and stop the event loop that logs. This sink waits once for kPatience, then drops
-// lines until the service reads again, and reports their number.
+// without limit.
 #pragma once
 
 #include <fmt/format.h>
-#include <spdlog/sinks/base_sink.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <syslog.h>
@@ -14,32 +12,25 @@
 #include <algorithm>
 #include <cerrno>
 #include <ctime>
-#include <mutex>
 #include <string>
 #include <utility>
 
+#include "common/base/dropping_sink.h"
+
 namespace lumeofs {
 
-class SyslogSink final : public spdlog::sinks::base_sink<std::mutex> {
+class SyslogSink final : public DroppingSink {
 public:
     ~SyslogSink() override { disconnect(); }
 
 private:
-    static constexpr timeval kPatience{0, 500'000};
+    static constexpr timeval kPatience{0, suseconds_t{1000} * kPatienceMs};
 
-    void sink_it_(const spdlog::details::log_msg& message) override {
-        if (dropped_ != 0) {
-            const std::string note = fmt::format("syslog did not take {} lines", dropped_);
-            if (deliver({message.time, {}, message.logger_name, spdlog::level::warn, note}))
-                dropped_ = 0;
-        }
-        is_stalled_ = dropped_ != 0 || !deliver(message);
-        if (is_stalled_) ++dropped_;
+    std::string note_on(uint64_t dropped) const override {
+        return fmt::format("syslog did not take {} lines", dropped);
     }
 
-    void flush_() override {}
-
-    bool deliver(const spdlog::details::log_msg& message) {
+    bool deliver(const spdlog::details::log_msg& message, bool may_wait) override {
         constexpr int kPriorities[] = {LOG_DEBUG, LOG_DEBUG, LOG_INFO, LOG_WARNING, LOG_ERR};
         const time_t seconds = spdlog::log_clock::to_time_t(message.time);
         tm local{};
@@ -53,17 +44,17 @@ private:
                                              getpid(),
                                              message.payload);
         // A service that has restarted has a new socket.
-        if (fd_ >= 0 && send_line(line)) return true;
+        if (fd_ >= 0 && send_line(line, may_wait)) return true;
         if (fd_ >= 0 && errno == EAGAIN) return false;
         const bool is_connected = connect_as(SOCK_DGRAM) || connect_as(SOCK_STREAM);
         if (!is_connected) disconnect();
-        return is_connected && send_line(line);
+        return is_connected && send_line(line, may_wait);
     }
 
-    bool send_line(const std::string& line) {
+    bool send_line(const std::string& line, bool may_wait) {
         const size_t size = line.size() + (type_ == SOCK_STREAM ? 1 : 0);  // NUL ends a record
         const ssize_t sent =
-            send(fd_, line.c_str(), size, MSG_NOSIGNAL | (is_stalled_ ? MSG_DONTWAIT : 0));
+            send(fd_, line.c_str(), size, MSG_NOSIGNAL | (may_wait ? 0 : MSG_DONTWAIT));
         if (sent >= 0 && std::cmp_less(sent, size)) disconnect();  // so that the record ends
         return sent >= 0;
     }
@@ -84,8 +75,6 @@ private:
 
     int fd_ = -1;
     int type_ = SOCK_DGRAM;
-    uint64_t dropped_ = 0;
-    bool is_stalled_ = false;  // the last line was dropped
 };
 
 }  // namespace lumeofs

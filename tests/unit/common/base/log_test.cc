@@ -2,10 +2,14 @@
 #include "common/base/log.h"
 
 #include <doctest/doctest.h>
+#include <fcntl.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <fstream>
+#include <string>
 
 #include "common/base/status.h"
 
@@ -31,6 +35,37 @@ TEST_CASE("log: a name stays inside one printable line, in text and in JSON") {
         CHECK(line.ends_with(json ? in_json : in_text));
         CHECK(lines.peek() == EOF);
         close(file);
+    }
+}
+
+TEST_CASE("log: a hung reader of the standard error costs lines, and is told how many") {
+    constexpr size_t kLines = 1000;  // far more than a pipe or a socket holds
+    for (const bool is_socket : {false, true}) {
+        int ends[2];
+        REQUIRE((is_socket ? socketpair(AF_UNIX, SOCK_STREAM, 0, ends) : pipe(ends)) == 0);
+        REQUIRE(fcntl(ends[0], F_SETFL, O_NONBLOCK) == 0);
+        std::string heard;
+        const auto hear = [&] {
+            char bytes[4096];
+            for (ssize_t count = 0; (count = read(ends[0], bytes, sizeof bytes)) > 0;)
+                heard.append(bytes, static_cast<size_t>(count));
+        };
+        const int saved = dup(STDERR_FILENO);
+        dup2(ends[1], STDERR_FILENO);
+        init_log({});
+        for (size_t i = 0; i < kLines; ++i) log_line(LogLevel::warn, std::string(9000, 'x') + "!");
+        hear();
+        log_line(LogLevel::warn, "again");
+        hear();
+        dup2(saved, STDERR_FILENO);
+        for (const int fd : {saved, ends[0], ends[1]}) close(fd);
+        set_log_level(LogLevel::warn);
+
+        const size_t whole = static_cast<size_t>(std::ranges::count(heard, '!'));
+        const size_t note = heard.find(fmt::format("did not take {} lines\n", kLines - whole));
+        REQUIRE(note != std::string::npos);
+        CHECK(heard.find("xxx", heard.rfind('\n', note)) == std::string::npos);
+        CHECK(heard.ends_with(" again\n"));
     }
 }
 
