@@ -53,7 +53,7 @@ struct Hello {
     Incarnation incarnation;       // chunkd: of this start, 0 if not yet known
     uint64_t cluster_id_high = 0;  // 128-bit cluster id; 0,0 = "tell me yours"
     uint64_t cluster_id_low = 0;
-    uint64_t features = 0;  // a bit for each thing that both must know to use it; none yet
+    uint64_t features = 0;  // a bit for each thing that both must know to use it
     Login login;            // a transport sets the own one, and has verified the peer's
 };
 

@@ -42,8 +42,11 @@ Status feed(Speaker& speaker, View bytes, std::vector<Frame>* frames) {
     return ok_status();
 }
 
-Conversation::Conversation(const Hello& own, std::optional<auth::Pass> pass)
-    : own_(with_login(own, pass)), pass_(std::move(pass)), heard_(kFirstBytes) {
+Conversation::Conversation(const Hello& own, std::optional<auth::Pass> pass, Task on_padding)
+    : own_(with_login(own, pass)),
+      pass_(std::move(pass)),
+      on_padding_(std::move(on_padding)),
+      heard_(kFirstBytes) {
     const HelloBytes hello = pass_ ? auth::proven_hello(own_, pass_->secret) : encode_hello(own_);
     answer_.assign(hello.begin(), hello.end());
     if (!pass_) return;
@@ -66,6 +69,11 @@ size_t Conversation::places(MutableView (&out)[2]) {
 
 Status Conversation::filled(size_t count, std::vector<Frame>* frames) {
     if (!is_open() && !last_word_.is_ok()) return ok_status();
+    LFS_TRY(hear(count, frames));
+    return stage_ == Stage::padding ? hear_padding(count, frames) : ok_status();
+}
+
+Status Conversation::hear(size_t count, std::vector<Frame>* frames) {
     if (stage_ == Stage::first_bytes) {
         heard_count_ += count;
         return hear_first_bytes(frames);
@@ -166,7 +174,7 @@ Status Conversation::hear_answer(View hello) {
     if (message.refusal != Errc::ok) return refused(message.refusal, own_, peer_);
     if (pass_ && (peer_.role != pass_->role || (pass_->node && peer_.node != pass_->node)))
         return Status(Errc::protocol, "an unexpected server responded: " + describe(peer_));
-    open();
+    begin_frames();
     return ok_status();
 }
 
@@ -179,7 +187,7 @@ Status Conversation::hear_sealed(View bytes, std::vector<Frame>* frames) {
         if (listening_) answer(check_caller());
     }
     if (stage_ == Stage::sealed_hello) LFS_TRY(hear_sealed_hello(frames));
-    while (is_open()) {
+    while (reader_) {
         MutableView places[2];
         const size_t place_count = reader_->places(places);
         LFS_ASSIGN(const size_t count, tls_->open({places, place_count}));
@@ -207,6 +215,25 @@ Status Conversation::hear_sealed_hello(std::vector<Frame>* frames) {
     return reader_->filled(rest.size(), frames);
 }
 
+// Frames that follow the padding stay in `frames`.
+Status Conversation::hear_padding(size_t count, std::vector<Frame>* frames) {
+    if (frames->empty()) {
+        if (tls_) heard_.resize(kPaddingBytes + kFirstBytes);
+        padding_count_ += count;
+        return padding_count_ <= 2 * kPaddingBytes ? ok_status()
+                                                   : Status(Errc::protocol, "too much padding");
+    }
+    frames->erase(frames->begin());
+    if (listening_) {
+        // Whoever revoked the caller's key meanwhile has found no link to close.
+        LFS_TRY(check_caller());
+        push_padding();
+    }
+    if (tls_) heard_ = Bytes(kFirstBytes);
+    open();
+    return ok_status();
+}
+
 // --- speaking
 
 // The listener's hello.
@@ -221,14 +248,28 @@ void Conversation::answer(const Status& verdict, std::string_view hint) {
         answer_.insert(answer_.end(), text.begin(), text.end());
     }
     stage_ = Stage::refusing;
-    if (last_word_.is_ok()) open();
+    if (last_word_.is_ok()) begin_frames();
+}
+
+void Conversation::begin_frames() {
+    reader_.emplace();
+    writer_.speak(*common_revision(own_, peer_));  // checked with the hello
+    if ((own_.features & peer_.features & kPadding) == 0) return open();
+    stage_ = Stage::padding;
+    if (listening_) return;
+    push_padding();
+    if (on_padding_) on_padding_();
+}
+
+void Conversation::push_padding() {
+    Frame frame;
+    frame.body.resize(kPaddingBytes);
+    writer_.push(std::move(frame));
 }
 
 void Conversation::open() {
     stage_ = Stage::open;
     listening_.reset();
-    reader_.emplace();
-    writer_.speak(*common_revision(own_, peer_));  // checked with the hello
 }
 
 uint64_t Conversation::waiting() const { return writer_.bytes() + answer_.size() + unsent_.size(); }

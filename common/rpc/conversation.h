@@ -4,9 +4,13 @@
 //   in clear    dialler: hello                          listener: hello, perhaps a refusal
 //   with keys   dialler: hello with proof, ClientHello  listener: proof, Keys::admit; ServerHello …
 //               dialler: Finished                       listener: admit, check; its hello, sealed
+//   kPadding    dialler: a frame of kPaddingBytes       listener: admit, check; the same frame
 //
 //   I24  With keys a frame is accepted only from a holder of the secret, as he has sent it, once,
 //        and in its order. peer() is the hello that he has sent.
+//
+// If both hellos have the feature kPadding, neither side opens before it has the other's padding.
+// A path that loses full-size packets thus fails the handshake, not some later request.
 //
 // A listener takes memory for TLS only after the proof. Before that it refuses in clear, which
 // anybody can forge: the dialler makes Errc::acces of it, whatever it says. The exception is
@@ -21,9 +25,13 @@
 
 #include "common/auth/keys.h"
 #include "common/auth/tls_channel.h"
+#include "common/env/loop.h"
 #include "common/rpc/speaker.h"
 
 namespace lumeofs {
+
+inline constexpr uint64_t kPadding = 1;        // of Hello::features
+inline constexpr size_t kPaddingBytes = 9216;  // fills a jumbo frame
 
 class Conversation final : public Speaker {
 public:
@@ -34,7 +42,8 @@ public:
         std::function<Status(const Hello&)> check;            // both may be empty
         std::function<bool(uint64_t proof)> begin_handshake;  // as Doorway's
     };
-    Conversation(const Hello& own, std::optional<auth::Pass> pass);  // dials; no pass: in clear
+    // Dials; in clear without a pass. `on_padding`: the hellos are through, and the padding leaves.
+    Conversation(const Hello& own, std::optional<auth::Pass> pass, Task on_padding = {});
     explicit Conversation(Listening listening);
 
     size_t places(MutableView (&out)[2]) override;
@@ -49,8 +58,9 @@ public:
     Status last_word() const override { return last_word_; }
 
 private:
-    enum class Stage { first_bytes, handshake, sealed_hello, open, refusing };
+    enum class Stage { first_bytes, handshake, sealed_hello, padding, open, refusing };
 
+    Status hear(size_t count, std::vector<Frame>* frames);
     Status hear_first_bytes(std::vector<Frame>* frames);
     Status hear_caller(View hello);
     Status hear_clear_answer(View hello, View hint);
@@ -58,12 +68,16 @@ private:
     Status hear_sealed(View bytes, std::vector<Frame>* frames);
     Status check_caller();
     void answer(const Status& verdict, std::string_view hint = {});
+    void begin_frames();
+    void push_padding();
+    Status hear_padding(size_t count, std::vector<Frame>* frames);
     void open();
     Status hear_sealed_hello(std::vector<Frame>* frames);
     View seal_frames();
 
     const Hello own_;
     const std::optional<auth::Pass> pass_;
+    const Task on_padding_;
     std::optional<Listening> listening_;
     Stage stage_ = Stage::first_bytes;
     Hello peer_;
@@ -72,11 +86,12 @@ private:
     size_t heard_count_ = 0;
     Bytes sealed_hello_;  // with room for a record behind it
     size_t sealed_hello_count_ = 0;
+    size_t padding_count_ = 0;
     Bytes said_;    // a hello, or sealed bytes; it stays in place until all of it is sent
     View unsent_;   // of it
     Bytes answer_;  // a hello, until it is the next to be said
     std::unique_ptr<auth::TlsChannel> tls_;
-    std::optional<FrameReader> reader_;  // only when it is open
+    std::optional<FrameReader> reader_;  // only after the hellos
     FrameWriter writer_;
 };
 

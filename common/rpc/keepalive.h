@@ -8,6 +8,8 @@
 
 namespace lumeofs {
 
+inline constexpr Nanos kSendStall = 30 * kSecond;
+
 // The connection then fails once the other host has acknowledged nothing, or has accepted none of
 // the waiting data, for `patience`.
 void enable_keepalive(int socket, Nanos patience);

@@ -34,13 +34,12 @@ struct NngHandshake {
     std::unique_ptr<Speaker> speaker;
     Nanos deadline = 0;  // of now()
     std::string peer_address;
+    int segment_bytes = 0;  // TCP's limit in both directions, for dial_socket(); 0: the path's own
     std::function<void(Result<std::shared_ptr<Link>>)> finished;  // exactly once
 };
 
 class NngConnection final : public NngClosable, public std::enable_shared_from_this<NngConnection> {
 public:
-    static constexpr Nanos kSendStall = 30 * kSecond;
-
     static void start(std::shared_ptr<NngHub> hub, NngStreamPtr stream, NngHandshake handshake);
     NngConnection(std::shared_ptr<NngHub> hub, NngStreamPtr stream, NngHandshake handshake);
     ~NngConnection() override;

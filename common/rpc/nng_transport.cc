@@ -17,6 +17,13 @@ namespace lumeofs {
 namespace {
 
 constexpr Nanos kAcceptPause = 100 * kMillisecond;  // after a failed accept (no descriptors left)
+constexpr Nanos kPaddingPatience = 100 * kMillisecond;  // or as long as the hellos took
+constexpr int kSmallSegmentBytes = 1024;  // with its headers below IPv6's least MTU, 1280
+
+Hello with_padding(Hello hello) {
+    hello.features |= kPadding;
+    return hello;
+}
 
 struct ListeningSocket {
     nng_stream_listener* listener;
@@ -105,8 +112,12 @@ private:
         auto begin = [hub = hub_, number = handshake.number](uint64_t proof) {
             return hub->doorway.begin_handshake(number, proof);
         };
-        handshake.speaker = std::make_unique<Conversation>(Conversation::Listening{
-            own_(), handshake.peer_address, keys_, std::move(check), std::move(begin)});
+        handshake.speaker =
+            std::make_unique<Conversation>(Conversation::Listening{with_padding(own_()),
+                                                                   handshake.peer_address,
+                                                                   keys_,
+                                                                   std::move(check),
+                                                                   std::move(begin)});
         handshake.finished = [weak = weak_from_this()](Result<std::shared_ptr<Link>> link) {
             auto self = weak.lock();
             if (!self || self->closed_ || !link.is_ok()) return;
@@ -158,6 +169,7 @@ NngTransport::NngTransport(Loop& loop, Nanos handshake_timeout, bool loop_reads)
 }
 
 NngTransport::~NngTransport() {
+    lifetime_.end();
     resolver_.reset();
     hub_->shut_and_wait();
 }
@@ -167,10 +179,7 @@ void NngTransport::connect(const std::string& address,
                            Nanos deadline,
                            Done done) {
     const auto in_clear = [=, this](Done then) {
-        dial(address,
-             std::make_unique<Conversation>(hello, std::nullopt),
-             deadline,
-             std::move(then));
+        converse(address, hello, std::nullopt, deadline, std::move(then));
     };
     if (!keys_) return in_clear(std::move(done));
     const Hello caller = keys_->as_caller(hello);
@@ -183,7 +192,38 @@ void NngTransport::connect(const std::string& address,
         };
     }
     if (!pass) return fail_later(std::move(done), pass.status());
-    dial(address, std::make_unique<Conversation>(caller, *pass), deadline, std::move(done));
+    converse(address, caller, *pass, deadline, std::move(done));
+}
+
+// Only the first connection's failure counts. A link that comes second is dropped, and so closes.
+void NngTransport::converse(const std::string& address,
+                            const Hello& hello,
+                            const std::optional<auth::Pass>& pass,
+                            Nanos deadline,
+                            Done done) {
+    const auto waiting = std::make_shared<Done>(std::move(done));
+    const auto finish = [waiting](Result<std::shared_ptr<Link>> link) {
+        if (const Done call = std::exchange(*waiting, nullptr)) call(std::move(link));
+    };
+    const Hello own = with_padding(hello);
+    const Task compete = lifetime_.guard([=, this] {
+        if (!*waiting) return;
+        auto opened = [=, this](Result<std::shared_ptr<Link>> link) {
+            if (!link.is_ok() || !*waiting) return;
+            hub_->complain("connection to " + address +
+                           ": full-size packets get lost, so it uses small ones; check the MTU");
+            finish(std::move(link));
+        };
+        dial(address,
+             std::make_unique<Conversation>(own, pass),
+             deadline,
+             opened,
+             kSmallSegmentBytes);
+    });
+    const auto on_padding = [this, compete, began = loop_.now()] {
+        loop_.after(std::max(kPaddingPatience, loop_.now() - began), compete);
+    };
+    dial(address, std::make_unique<Conversation>(own, pass, on_padding), deadline, finish);
 }
 
 void NngTransport::connect_relay(const std::string& address, Nanos deadline, Done done) {
@@ -198,7 +238,7 @@ void NngTransport::connect_through(std::shared_ptr<Link> pipe,
     const Hello caller = keys_->as_caller(hello);
     const Result<auth::Pass> pass = keys_->pass_for(address, caller);
     if (!pass) return fail_later(std::move(done), pass.status());
-    auto speaker = std::make_unique<Conversation>(caller, *pass);
+    auto speaker = std::make_unique<Conversation>(with_padding(caller), *pass);
     speak_through(loop_, std::move(pipe), std::move(speaker), deadline, std::move(done));
 }
 
@@ -209,7 +249,8 @@ void NngTransport::fail_later(Done done, const Status& why) {
 void NngTransport::dial(const std::string& address,
                         std::unique_ptr<Speaker> speaker,
                         Nanos deadline,
-                        Done done) {
+                        Done done,
+                        int segment_bytes) {
     used_->free_if_worthwhile();
     NngHandshake handshake;
     handshake.dialler = true;
@@ -217,9 +258,10 @@ void NngTransport::dial(const std::string& address,
     handshake.speaker = std::move(speaker);
     handshake.deadline = deadline;
     handshake.peer_address = address;
+    handshake.segment_bytes = segment_bytes;
     handshake.finished = std::move(done);
     Resolver::Done start;
-    if (avoids_nng_) {
+    if (avoids_nng_ || segment_bytes != 0) {
         start = [hub = hub_, plan = std::make_shared<NngHandshake>(std::move(handshake))](
                     Result<Hosts> hosts) { dial_socket(hub, std::move(*plan), std::move(hosts)); };
     } else {

@@ -10,6 +10,10 @@
 // pitfalls of NNG that shape this code, see nng_aio.h and nng_used_diallers.h. The child of a
 // process that has used NNG can only connect, and only after avoid_nng().
 //
+// A path may lose full-size packets without a word (an MTU black hole, RFC 2923). The padding of
+// conversation.h finds that out. If it is late, a connection with small segments competes with the
+// first one, and the caller gets whichever opens first.
+//
 // NNG never sees a host name: it would try only its first address, and a silent DNS server would
 // block the threads that all connections need. See resolver.h and nng_dial.h.
 //
@@ -20,10 +24,12 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "common/auth/keys.h"
+#include "common/base/lifetime.h"
 #include "common/env/host_lookup.h"
 #include "common/env/transport.h"
 #include "common/rpc/tunnel.h"
@@ -76,10 +82,16 @@ private:
                          const Hello& hello,
                          Nanos deadline,
                          Done done) override;
+    void converse(const std::string& address,
+                  const Hello& hello,
+                  const std::optional<auth::Pass>& pass,
+                  Nanos deadline,
+                  Done done);
     void dial(const std::string& address,
               std::unique_ptr<Speaker> speaker,
               Nanos deadline,
-              Done done);
+              Done done,
+              int segment_bytes = 0);
     void fail_later(Done done, const Status& why);
     Result<Hosts> addresses_to_listen_on(const std::string& host) const;
 
@@ -92,6 +104,7 @@ private:
     std::string own_host_;
     Hosts own_addresses_;
     bool avoids_nng_ = false;
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs

@@ -17,7 +17,7 @@ namespace lumeofs {
 namespace {
 
 // -1 if there is no socket. A failed connect shows as a hang-up.
-int start_connect(const std::string& host, const std::string& port) {
+int start_connect(const std::string& host, const std::string& port, int segment_bytes) {
     addrinfo hints{};
     hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
     hints.ai_socktype = SOCK_STREAM;
@@ -27,7 +27,9 @@ int start_connect(const std::string& host, const std::string& port) {
     if (fd >= 0) {
         const int on = 1;
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-        enable_keepalive(fd, NngConnection::kSendStall);
+        if (segment_bytes != 0)
+            setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &segment_bytes, sizeof segment_bytes);
+        enable_keepalive(fd, kSendStall);
         std::ignore = ::connect(fd, found->ai_addr, found->ai_addrlen);
     }
     freeaddrinfo(found);
@@ -124,7 +126,8 @@ private:
     void try_next() {
         while (next_ < addresses_.size()) {
             close_socket();
-            socket_.adopt(start_connect(addresses_[next_++], port_of(peer_address())));
+            socket_.adopt(start_connect(
+                addresses_[next_++], port_of(peer_address()), handshake_.segment_bytes));
             if (socket_.is_open() && watch_socket())
                 return set_timer(addresses_.size() - next_ + 1);
         }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// An outgoing connection on a plain socket, for the child of a fork: NNG ends any process that
-// uses it after its parent did. It calls nothing of NNG, and does all its work on the loop.
+// An outgoing connection on a plain socket. It calls nothing of NNG, and does all its work on the
+// loop. The child of a fork needs it, because NNG ends any process that uses it after its parent
+// did. So does a connection with small segments, because NNG cannot set their size.
 // The addresses are tried in turn, each for an equal share of the time.
 // single-thread: the loop, which must be able to watch descriptors.
 #pragma once

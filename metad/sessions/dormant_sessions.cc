@@ -6,6 +6,7 @@
 
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "common/rpc/keepalive.h"
 #include "common/wire/command_session.h"
 #include "common/wire/gateway_session.h"
 #include "metad/namespace/records/write_fence.h"
@@ -16,7 +17,8 @@ namespace {
 
 constexpr Nanos kResumableFor = kDay;
 constexpr size_t kLostLocksPerReply = 16'384;
-constexpr Nanos kNoConnectionTimeout = 20 * kSecond;  // well below NngConnection::kSendStall
+constexpr Nanos kNoConnectionTimeout = 20 * kSecond;
+static_assert(kNoConnectionTimeout + 10 * kSecond <= kSendStall);
 constexpr Nanos kHurriedTick = 10 * kMillisecond;
 
 }  // namespace

@@ -28,13 +28,14 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
         auth::Tokens{{Role::metad, 0, 1, 0, 0, auth::Secret(Bytes(auth::Secret::kBytes))}});
     Hello own;
     own.role = Role::metad;
+    own.features = (data[0] & 64) != 0 ? kPadding : 0;
     Conversation dialler(own, has_keys ? std::optional(*keys->pass_for("", own)) : std::nullopt);
     Conversation listener({own, "", has_keys ? keys : nullptr, {}, {}});
     std::vector<Frame> frames;
     Bytes bytes(data + 1, data + size);
     Conversation& victim = listens ? listener : dialler;
     if (has_keys && (data[0] & 32) != 0) {
-        for (int round = 0; round < 2; ++round) {
+        for (int round = 0; round < 3; ++round) {
             LFS_ASSERT(feed(listener, said_by(dialler), &frames).is_ok());
             LFS_ASSERT(feed(dialler, said_by(listener), &frames).is_ok());
         }

@@ -5,6 +5,7 @@
 #include <deque>
 
 #include "common/base/assert.h"
+#include "common/rpc/keepalive.h"
 #include "common/wire/frame.h"
 #include "common/wire/method.h"
 
@@ -12,7 +13,6 @@ namespace lumeofs::sim {
 
 namespace {
 
-constexpr Nanos kStall = 30 * kSecond;      // as NngConnection::kSendStall
 constexpr uint64_t kBytesPerMicro = 1'000;  // 1 GB/s
 using Done = std::function<void(Result<std::shared_ptr<Link>>)>;
 
@@ -246,7 +246,7 @@ void SimNetwork::arrive(const SidePtr& to, Frame frame, uint64_t bytes) {
     }
     to->held.emplace_back(std::move(frame), bytes);
     if (to->stall_event != 0) return;
-    to->stall_event = world_.at(world_.now() + kStall, [this, to] {
+    to->stall_event = world_.at(world_.now() + kSendStall, [this, to] {
         to->stall_event = 0;
         if (to->held.empty() || to->closed) return;
         // The sender gives up; the receiver hears of it when it can be reached again.

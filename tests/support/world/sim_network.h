@@ -2,11 +2,11 @@
 // The simulated network: Transport between simulated processes, with latency, bandwidth and faults.
 //
 // A link behaves as TCP does: in order, or it ends. Where a direction is blocked (a partition, or a
-// clog) frames wait and arrive late; a link whose frames waited for longer than kStall ends, at the
-// blocked side at once, at the other one when the way is free again (half-open meanwhile). A dead
-// machine's links end late or when it is back, a dead process' at once. Frames that were "dropped"
-// end their link. Raft pushes between metads may besides be lost, repeated and reordered one by one
-// (adversarial mode): Raft promises to bear that.
+// clog) frames wait and arrive late; a link whose frames waited for longer than kSendStall ends, at
+// the blocked side at once, at the other one when the way is free again (half-open meanwhile). A
+// dead machine's links end late or when it is back, a dead process' at once. Frames that were
+// "dropped" end their link. Raft pushes between metads may besides be lost, repeated and reordered
+// one by one (adversarial mode): Raft promises to bear that.
 // single-thread: the simulation.
 #pragma once
 

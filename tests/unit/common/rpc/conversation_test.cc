@@ -102,6 +102,73 @@ TEST_CASE("login: each role gets in, and the listener knows whose key it was") {
     }
 }
 
+Hello padded(Hello hello) {
+    hello.features |= kPadding;
+    return hello;
+}
+
+TEST_CASE("padding: neither side opens before a full-size packet has reached it") {
+    for (const bool has_keys : {false, true}) {
+        CAPTURE(has_keys);
+        Call call(padded(kClient),
+                  has_keys ? std::optional(pass_of(kClient)) : std::nullopt,
+                  has_keys ? cluster_keys() : nullptr,
+                  padded(hello_of(Role::metad)));
+        for (int round = 0; round < (has_keys ? 2 : 1); ++round) {
+            call.listener.hear(call.dialler.say());
+            call.dialler.hear(call.listener.say());
+        }
+        const auto pass = [](Party& from, Party& to, size_t frames) {
+            const Bytes said = from.say();
+            REQUIRE(said.size() > kPaddingBytes);
+            to.hear(View(said).first(kPaddingBytes));
+            CHECK_FALSE(to.speaker.is_open());
+            to.hear(View(said).subspan(kPaddingBytes));
+            CHECK(to.status.is_ok());
+            CHECK(to.speaker.is_open());
+            REQUIRE(to.frames.size() == frames);
+        };
+        pass(call.dialler, call.listener, 0);
+        Frame early;
+        early.method = 7;
+        call.listener.speaker.push(early);
+        pass(call.listener, call.dialler, 1);
+        CHECK(call.dialler.frames[0].method == 7);
+    }
+}
+
+TEST_CASE("padding: there is none unless both sides know it") {
+    const Hello metad = hello_of(Role::metad);
+    for (const auto& [caller, own] :
+         {std::pair(padded(kClient), metad), {kClient, padded(metad)}}) {
+        Call call(caller, pass_of(kClient), cluster_keys(), own);
+        REQUIRE(call.talk().is_ok());
+        CHECK(call.dialler.speaker.is_open());
+        CHECK(call.listener.speaker.is_open());
+        CHECK(call.dialler.say().empty());
+    }
+}
+
+TEST_CASE("padding: a caller that is no longer welcome, or pads without end, stays out") {
+    for (const bool is_endless : {false, true}) {
+        Status verdict;
+        Party listener{Conversation({padded(hello_of(Role::metad)),
+                                     "",
+                                     nullptr,
+                                     [&](const Hello&) { return verdict; },
+                                     {}})};
+        listener.hear(encode_hello(padded(kClient)));
+        Frame padding;
+        padding.body.resize(is_endless ? 4 * kPaddingBytes : kPaddingBytes);
+        if (!is_endless) verdict = Status(Errc::acces);
+        listener.hear(encode_frame_header(padding));
+        listener.hear(View(padding.body).first(padding.body.size() - 1));
+        listener.hear(View(padding.body).last(1));
+        CHECK(listener.status.code() == (is_endless ? Errc::protocol : Errc::acces));
+        CHECK_FALSE(listener.speaker.is_open());
+    }
+}
+
 TEST_CASE("login: the holder of a secret can claim nothing else") {
     const std::function<void(Hello&, auth::Pass&)> claims[] = {
         [](Hello& hello, auth::Pass&) { ++hello.node.value; },
