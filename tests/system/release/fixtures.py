@@ -20,7 +20,7 @@ GLIBC = r"/(ld-linux[-\w]*|lib(c|m|dl|pthread|resolv|rt))\.so\.\d+$"
 
 
 def with_keyring(command):
-    sh("export GNUPGHOME=$(mktemp -d); trap 'gpgconf --kill all; rm -r $GNUPGHOME' EXIT\n"
+    sh("export GNUPGHOME=$(mktemp -d); trap 'gpgconf --kill all; rm -rf $GNUPGHOME' EXIT\n"
        + command, TOP=TOP)
 
 
