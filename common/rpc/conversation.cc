@@ -215,19 +215,19 @@ Status Conversation::hear_sealed_hello(std::vector<Frame>* frames) {
     return reader_->filled(rest.size(), frames);
 }
 
-// Frames that follow the padding stay in `frames`.
+// Other frames stay in `frames`, and open the connection too: without keys, an older relay repeats
+// its asker's features, but sends no padding.
 Status Conversation::hear_padding(size_t count, std::vector<Frame>* frames) {
-    if (frames->empty()) {
+    padding_count_ += count;
+    if (frames->empty() && padding_count_ <= 2 * kPaddingBytes) {
         if (tls_) heard_.resize(kPaddingBytes + kFirstBytes);
-        padding_count_ += count;
-        return padding_count_ <= 2 * kPaddingBytes ? ok_status()
-                                                   : Status(Errc::protocol, "too much padding");
+        return ok_status();
     }
-    frames->erase(frames->begin());
-    if (listening_) {
-        // Whoever revoked the caller's key meanwhile has found no link to close.
-        LFS_TRY(check_caller());
-        push_padding();
+    // Whoever revoked the caller's key meanwhile has found no link to close.
+    if (listening_) LFS_TRY(check_caller());
+    if (!frames->empty() && frames->front().method == kPaddingMethod) {
+        frames->erase(frames->begin());
+        if (listening_) push_padding();
     }
     if (tls_) heard_ = Bytes(kFirstBytes);
     open();
@@ -263,6 +263,7 @@ void Conversation::begin_frames() {
 
 void Conversation::push_padding() {
     Frame frame;
+    frame.method = kPaddingMethod;
     frame.body.resize(kPaddingBytes);
     writer_.push(std::move(frame));
 }

@@ -30,8 +30,11 @@
 
 namespace lumeofs {
 
-inline constexpr uint64_t kPadding = 1;        // of Hello::features
-inline constexpr size_t kPaddingBytes = 9216;  // fills a jumbo frame
+inline constexpr uint64_t kPadding = 1;            // of Hello::features
+inline constexpr size_t kPaddingBytes = 9216;      // fills a jumbo frame
+inline constexpr uint16_t kPaddingMethod = 1'003;  // after those of watched_link.h
+// From the hellos on, whatever the deadline for those was.
+inline constexpr Nanos kPaddingTime = 1500 * kMillisecond;
 
 class Conversation final : public Speaker {
 public:
@@ -49,6 +52,7 @@ public:
     size_t places(MutableView (&out)[2]) override;
     Status filled(size_t count, std::vector<Frame>* frames) override;
     bool is_open() const override { return stage_ == Stage::open; }
+    bool awaits_padding() const { return stage_ == Stage::padding; }
     const Hello& peer() const override { return peer_; }
     Role own_role() const { return own_.role; }
     void push(Frame frame) override { writer_.push(std::move(frame)); }

@@ -2,13 +2,14 @@
 // Doorway: the bounds on connections that have come and have not logged in yet.
 //
 // Memory. When there are too many an old one goes, never the newest: else whoever says nothing
-// would lock everybody out [94 a doorway full of strangers]. An honest caller needs a round trip at
-// most. A handshake of TLS costs 70 KB. So there are fewer of them, and the host that has the most
-// gives one up. A hello that was heard lately begins none: an honest caller never repeats one.
+// would lock everybody out [94 a doorway full of strangers]. An honest caller needs two round trips
+// at most. A handshake of TLS costs 70 KB. So there are fewer of them, and the host that has the
+// most gives one up. A hello that was heard lately begins none: an honest caller never repeats one.
 //
 // Time. Their bytes are looked at in turns. Turns have half of the loop at most, and kSlice of it
 // in a row. Hosts take turns, and so do handshakes and new callers: nobody waits behind a crowd
-// from elsewhere, and handshakes end as fast as they begin. single-thread: the loop.
+// from elsewhere, and handshakes end as fast as they begin. For that, the padding that follows a
+// login needs no turn. single-thread: the loop.
 #pragma once
 
 #include <functional>

@@ -30,6 +30,11 @@ bool links_chunkd_to_server(const Speaker& speaker) {
     return one == Role::chunkd && (other == Role::chunkd || other == Role::metad);
 }
 
+bool awaits_padding(const Speaker& speaker) {
+    const auto* conversation = dynamic_cast<const Conversation*>(&speaker);
+    return conversation != nullptr && conversation->awaits_padding();
+}
+
 class NngLink final : public Link {
 public:
     explicit NngLink(std::shared_ptr<NngConnection> connection)
@@ -115,7 +120,8 @@ Nanos NngConnection::patience(Nanos when_open) const {
 }
 
 void NngConnection::on_arrived(int rv, size_t count) {
-    if (state_ != State::hello || handshake_.dialler) return on_received(rv, count);
+    if (state_ != State::hello || handshake_.dialler || awaits_padding(*speaker_))
+        return on_received(rv, count);
     hub_->doorway.await_turn(handshake_.number,
                              [=, self = shared_from_this()] { self->on_received(rv, count); });
     give_turns(hub_, false);
@@ -132,9 +138,12 @@ void NngConnection::on_received(int rv, size_t count) {
             "HTTP port, and the server's RPC port is `port` in its configuration"));
     }
     if (rv != 0) return failed(broken(rv));
+    const bool was_in_hellos = state_ == State::hello && !awaits_padding(*speaker_);
     Reception got;
     got.bytes = count;
     got.status = speaker_->filled(count, &got.frames);
+    if (was_in_hellos && awaits_padding(*speaker_))
+        handshake_.deadline = std::max(handshake_.deadline, hub_->loop.now() + kPaddingTime);
     deliver(std::move(got));
 }
 

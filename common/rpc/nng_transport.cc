@@ -17,7 +17,7 @@ namespace lumeofs {
 namespace {
 
 constexpr Nanos kAcceptPause = 100 * kMillisecond;  // after a failed accept (no descriptors left)
-constexpr Nanos kPaddingPatience = 100 * kMillisecond;  // or as long as the hellos took
+constexpr Nanos kPaddingPatience = 300 * kMillisecond;  // TCP repeats a lost packet sooner
 constexpr int kSmallSegmentBytes = 1024;  // with its headers below IPv6's least MTU, 1280
 
 Hello with_padding(Hello hello) {
@@ -214,15 +214,10 @@ void NngTransport::converse(const std::string& address,
                            ": full-size packets get lost, so it uses small ones; check the MTU");
             finish(std::move(link));
         };
-        dial(address,
-             std::make_unique<Conversation>(own, pass),
-             deadline,
-             opened,
-             kSmallSegmentBytes);
+        const Nanos until = std::max(deadline, loop_.now() + kPaddingTime - kPaddingPatience);
+        dial(address, std::make_unique<Conversation>(own, pass), until, opened, kSmallSegmentBytes);
     });
-    const auto on_padding = [this, compete, began = loop_.now()] {
-        loop_.after(std::max(kPaddingPatience, loop_.now() - began), compete);
-    };
+    const auto on_padding = [this, compete] { loop_.after(kPaddingPatience, compete); };
     dial(address, std::make_unique<Conversation>(own, pass, on_padding), deadline, finish);
 }
 

@@ -28,8 +28,8 @@
 // 120  8  XXH3-64 of bytes 0..119
 // After a hello with a login all is in TLS (common/rpc/conversation.h), or a refusal follows in
 // clear: a hello, and perhaps a text for people up to the end of the stream.
-// Features: 1 = the first frame in each direction is padding, and the listener's answers the
-// dialler's. A feature is used if both hellos have it.
+// Features: 1 = the first frame in each direction is padding (a push of method 1003), and
+// the listener's answers the dialler's. A feature is used if both hellos have it.
 // Validity: a wrong magic, revision, kind, "zero" field, length or checksum ends the connection;
 // there is no resynchronising inside a byte stream. The lengths are checked against their limits
 // before anything is allocated for them. The payload is not covered here: its checksums are in the

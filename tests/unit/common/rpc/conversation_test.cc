@@ -149,23 +149,31 @@ TEST_CASE("padding: there is none unless both sides know it") {
     }
 }
 
-TEST_CASE("padding: a caller that is no longer welcome, or pads without end, stays out") {
-    for (const bool is_endless : {false, true}) {
-        Status verdict;
-        Party listener{Conversation({padded(hello_of(Role::metad)),
-                                     "",
-                                     nullptr,
-                                     [&](const Hello&) { return verdict; },
-                                     {}})};
+TEST_CASE("padding: a caller that is no longer welcome stays out") {
+    Status verdict;
+    const auto check = [&verdict](const Hello&) { return verdict; };
+    Party dialler{Conversation(padded(kClient), std::nullopt)};
+    Party listener{Conversation({padded(hello_of(Role::metad)), "", nullptr, check, {}})};
+    listener.hear(dialler.say());
+    dialler.hear(listener.say());
+    verdict = Status(Errc::acces);
+    listener.hear(dialler.say());
+    CHECK(listener.status.code() == Errc::acces);
+    CHECK_FALSE(listener.speaker.is_open());
+}
+
+TEST_CASE("padding: a relay that announces it without knowing it loses no frame") {
+    for (const size_t bytes : {size_t{1}, kPaddingBytes, 4 * kPaddingBytes}) {
+        Party listener{Conversation({padded(hello_of(Role::metad)), "", nullptr, {}, {}})};
         listener.hear(encode_hello(padded(kClient)));
-        Frame padding;
-        padding.body.resize(is_endless ? 4 * kPaddingBytes : kPaddingBytes);
-        if (!is_endless) verdict = Status(Errc::acces);
-        listener.hear(encode_frame_header(padding));
-        listener.hear(View(padding.body).first(padding.body.size() - 1));
-        listener.hear(View(padding.body).last(1));
-        CHECK(listener.status.code() == (is_endless ? Errc::protocol : Errc::acces));
-        CHECK_FALSE(listener.speaker.is_open());
+        Frame first;
+        first.body.resize(bytes);
+        listener.hear(encode_frame_header(first));
+        listener.hear(View(first.body).first(bytes - 1));
+        listener.hear(View(first.body).last(1));
+        CHECK(listener.speaker.is_open());
+        CHECK(listener.frames.size() == 1);
+        CHECK(listener.say().size() == kMaxHelloBytes);
     }
 }
 

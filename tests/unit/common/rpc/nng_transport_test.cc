@@ -18,6 +18,7 @@
 
 #include "common/base/prng.h"
 #include "common/rpc/connector.h"
+#include "common/rpc/conversation.h"
 #include "common/wire/frame.h"
 #include "tests/unit/common/rpc/raw_client.h"
 #include "tests/unit/common/rpc/rpc_fixture.h"
@@ -51,6 +52,38 @@ void check_alive(Pair& pair) {
 }
 
 }  // namespace
+
+TEST_CASE("a connection whose padding gets no answer gives way to one with small segments") {
+    const int door = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    sockaddr_in address{AF_INET, 0, {htonl(INADDR_LOOPBACK)}, {}};
+    socklen_t size = sizeof address;
+    const timeval limit{20, 0};
+    setsockopt(door, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
+    REQUIRE(bind(door, reinterpret_cast<sockaddr*>(&address), size) == 0);
+    REQUIRE(listen(door, 2) == 0);
+    REQUIRE(getsockname(door, reinterpret_cast<sockaddr*>(&address), &size) == 0);
+    int callers[2] = {-1, -1}, segment_bytes[2] = {};
+    auto served = std::async(std::launch::async, [&] {
+        for (const int i : {0, 1}) {
+            callers[i] = accept4(door, nullptr, nullptr, SOCK_CLOEXEC);
+            socklen_t room = sizeof(int);
+            getsockopt(callers[i], IPPROTO_TCP, TCP_MAXSEG, &segment_bytes[i], &room);
+            Hello own = hello_of(Role::metad);
+            own.features = i == 0 ? kPadding : 0;
+            send(callers[i], encode_hello(own).data(), kMaxHelloBytes, MSG_NOSIGNAL);
+        }
+    });
+    Lines lines;
+    Pair pair(Kind::nng);
+    pair.listening = "127.0.0.1:" + std::to_string(ntohs(address.sin_port));
+    CHECK(pair.connect().is_ok());
+    served.get();
+    pair.end();
+    CHECK(segment_bytes[0] > 1500);
+    CHECK(segment_bytes[1] <= 1024);
+    CHECK(lines.has("check the MTU"));
+    for (const int fd : {door, callers[0], callers[1]}) close(fd);
+}
 
 TEST_CASE("strangers are turned away with a line in the log, at once") {
     Pair pair(Kind::nng);
