@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Writes log lines to the standard error, for log.cc. That may be journald's socket or a container's
-// pipe. Other processes share its flags, so it stays blocking, and poll(2) precedes each write.
+// Writes log lines to the standard error, for log.cc. That may be journald's socket, or a pipe.
+// Other processes share its flags, so it stays blocking, and poll(2) precedes each write.
 #pragma once
 
 #include <poll.h>

@@ -117,7 +117,7 @@ public:
     // From true to false no client is passed on to a metad, which would not see its address.
     virtual void keep_clients_straight(bool /*straight*/) {}
     // "host:port". `done` is called exactly once on the loop: a link whose hello was checked, or
-    // why not. The deadline, a point of time of now(), covers connecting and the hello, not padding.
+    // why not. The deadline, a time of now(), covers connecting and the hello, but not padding.
     virtual void connect(const std::string& address,
                          const Hello& hello,
                          Nanos deadline,

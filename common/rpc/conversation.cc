@@ -223,7 +223,7 @@ Status Conversation::hear_padding(size_t count, std::vector<Frame>* frames) {
         if (tls_) heard_.resize(kPaddingBytes + kFirstBytes);
         return ok_status();
     }
-    // Whoever revoked the caller's key meanwhile has found no link to close.
+    // A revocation of the caller's key since the hello has found no link to close.
     if (listening_) LFS_TRY(check_caller());
     if (!frames->empty() && frames->front().method == kPaddingMethod) {
         frames->erase(frames->begin());

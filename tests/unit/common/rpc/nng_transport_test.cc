@@ -14,6 +14,7 @@
 #include <cstring>
 #include <future>
 #include <set>
+#include <thread>
 #include <vector>
 
 #include "common/base/prng.h"
@@ -63,7 +64,7 @@ TEST_CASE("a connection whose padding gets no answer gives way to one with small
     REQUIRE(listen(door, 2) == 0);
     REQUIRE(getsockname(door, reinterpret_cast<sockaddr*>(&address), &size) == 0);
     int callers[2] = {-1, -1}, segment_bytes[2] = {};
-    auto served = std::async(std::launch::async, [&] {
+    std::jthread server([&] {
         for (const int i : {0, 1}) {
             callers[i] = accept4(door, nullptr, nullptr, SOCK_CLOEXEC);
             socklen_t room = sizeof(int);
@@ -77,7 +78,7 @@ TEST_CASE("a connection whose padding gets no answer gives way to one with small
     Pair pair(Kind::nng);
     pair.listening = "127.0.0.1:" + std::to_string(ntohs(address.sin_port));
     CHECK(pair.connect().is_ok());
-    served.get();
+    server.join();
     pair.end();
     CHECK(segment_bytes[0] > 1500);
     CHECK(segment_bytes[1] <= 1024);
