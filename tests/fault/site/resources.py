@@ -34,7 +34,8 @@ def processor_seconds():
 def places_of(user, name):
     """None if the file does not exist."""
     def ask():
-        answer = json.loads(sh(f"lumeofs file info /users/{user.name}/{name} --json", status=None))
+        command = f"lumeofs file info /users/{user.name}/{name} --json 2>/dev/null"
+        answer = json.loads(sh(command, status=None))
         assert "chunks" in answer or answer["error"]["code"] == "not_found", answer
         return answer
 
