@@ -19,7 +19,7 @@ namespace lumeofs {
 // metad/namespace/format.h says what each format brings. The range includes the newest format of
 // the previous release.
 inline constexpr uint32_t kOldestFormat = 0;
-inline constexpr uint32_t kNewestFormat = 4;
+inline constexpr uint32_t kNewestFormat = 5;
 
 // A start writes these revisions before it knows the format: they are those of kOldestFormat.
 inline constexpr int kDatabaseRevisionAtStart = 12;
