@@ -350,11 +350,16 @@ void OpenFiles::create(const Caller& caller,
         // So is a file that others have open: only an Open tells its writer of the sharing (F5).
         const bool shared =
             existed && answer.reply.lease == wire::LeaseMode::none && !answer.reply.sole_opener;
-        if (in_doubt || shared || !check_complete(answer.reply, rest).is_ok()) {
+        // The stored reply to a repeated request may name a file that has been freed since.
+        const bool repeated = answer.tries > 1 && answer.reply.lease == wire::LeaseMode::none;
+        if (in_doubt || shared || repeated || !check_complete(answer.reply, rest).is_ok()) {
             if (answer.exposed_by_opener) inodes_.losses().logged(caller, ino, names_.log().end());
             return open(caller, ino, rest, [=, this](Result<Opened> opened) {
-                const bool removed = existed && opened.code() == Errc::stale;
-                removed ? create(caller, parent, name, mode, flags, done) : done(std::move(opened));
+                if (opened.code() != Errc::stale) return done(std::move(opened));
+                const auto again = [=, this](uint32_t more) {
+                    create(caller, parent, name, mode, flags | more, done);
+                };
+                existed ? again(0) : replace_removed(ino, flags, again, done);
             });
         }
         const InodePtr inode = inodes_.obtain(ino);
@@ -370,6 +375,19 @@ void OpenFiles::create(const Caller& caller,
             flusher_.account(inode);
         }
         add_handle(inode, caller, rest, answer, done);
+    });
+}
+
+// The name was created, and must not be created twice. If the new file was removed, and not moved
+// out of the export, the program gets an unlinked one, as on a local disk.
+void OpenFiles::replace_removed(InodeId ino,
+                                uint32_t flags,
+                                const std::function<void(uint32_t more_flags)>& create_again,
+                                const Done<Opened>& done) {
+    const bool had_name = (flags & OpenMode::kNameless) == 0;
+    names_.getattr({}, ino, [=](const MetaAnswer& found) {
+        if (found.status.code() != Errc::noent) return done(Errc::stale);
+        create_again(had_name ? OpenMode::kNameless | OpenMode::kExclusive : 0);
     });
 }
 

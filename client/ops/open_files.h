@@ -74,6 +74,10 @@ public:
 
 private:
     void send_reopen(const InodePtr& inode, uint32_t flags, const StatusDone& done);
+    void replace_removed(InodeId ino,
+                         uint32_t flags,
+                         const std::function<void(uint32_t more_flags)>& create_again,
+                         const Done<Opened>& done);
     void make_known(const InodePtr& inode, uint32_t flags, StatusDone done);
     void add_handle(const InodePtr& inode,
                     const Caller& caller,

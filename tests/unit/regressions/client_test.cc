@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Races between clients and the metadata leader, scripted on the simulated cluster.
+#include <sys/stat.h>
+
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
+#include "metad/namespace/state_machine.h"
+#include "metad/server.h"
 #include "tests/unit/client/fixture.h"
 
 namespace lumeofs::client_test {
@@ -112,6 +116,42 @@ TEST_CASE("a repeated create returns the file as it is now") {
     REQUIRE(file.is_ok());
     CHECK(file->attr.size == 100'000);
     CHECK((*t.a.read(file->handle, 0, 200'000) == pattern(1, 100'000)));
+}
+
+TEST_CASE("a repeated create opens an unlinked file if its own was removed meanwhile") {
+    Race t;
+    t.cluster.traffic.swallow = [](const wire::MutationT& sent) { return sent.op.AsMake(); };
+    const auto created = begin<Opened>([&](auto done) {
+        t.a.vfs->create({}, kRootInode, "f", 0640, 2 | OpenMode::kExclusive, done);
+    });
+    t.cluster.run_for(100 * kMillisecond);
+    t.cluster.traffic.swallow = nullptr;
+    t.on_request = [](const Frame& frame) {
+        return sim::Fate{.lost = is(frame, Method::mutation)};
+    };
+    const auto attach = [&] {  // without the file, whose number `a` does not know
+        t.a.cut_off();
+        t.a.join_again();
+        t.cluster.run_for(kSecond);
+    };
+    SUBCASE("with a recall of its lease") {}
+    SUBCASE("without one") { attach(); }
+    const InodeId ino = t.b.lookup("f")->ino;
+    REQUIRE(t.b.status([&](auto done) { t.b.vfs->unlink({}, kRootInode, "f", done); }).is_ok());
+    attach();
+    REQUIRE(t.cluster.run_until([&] { return !t.cluster.leading().state().inode(ino); }));
+    REQUIRE_FALSE(created->has_value());
+
+    t.on_request = nullptr;
+    const Result<Opened> file = t.await(created);
+    REQUIRE(file.is_ok());
+    CHECK(file->attr.nlink == 0);
+    CHECK(file->attr.mode == (S_IFREG | 0640));
+    REQUIRE(t.a.write(file->handle, 0, pattern(1, 100'000)).is_ok());
+    CHECK(t.a.fsync(file->handle).is_ok());
+    CHECK((*t.a.read(file->handle, 0, 200'000) == pattern(1, 100'000)));
+    CHECK(t.a.close(file->handle).is_ok());
+    CHECK(t.a.lookup("f").code() == Errc::noent);
 }
 
 TEST_CASE("a lease outlives a leader's term while the commit that returns it is in doubt") {
