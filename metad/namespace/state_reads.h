@@ -206,6 +206,10 @@ public:
     std::vector<TrashRow> trash_after(uint64_t entry, uint32_t limit);   // the oldest first
     std::vector<TrashRow> young_trash(uint64_t before, uint32_t limit);  // likewise
     std::vector<TrashRow> trash_entries_of(InodeId ino);                 // the newest first
+    // See TrashTable for these three.
+    std::vector<TrashRow> trash_of_name(const TrashRow& newest, uint32_t limit);
+    std::vector<TrashRow> trash_in_directory(const TrashRow& after, uint32_t limit);
+    uint64_t young_trash_before_newest(uint64_t count);
     std::optional<TrashRow> last_trashed(InodeId parent, std::string_view name);
     std::optional<TrashRow> last_trashed_of(uint32_t uid, InodeId parent, std::string_view name);
     // Also of what only the trash has. The place is its name, or the one that it had last.

@@ -128,6 +128,15 @@ std::vector<TrashRow> TreeReads::young_trash(uint64_t before, uint32_t limit) {
 std::vector<TrashRow> TreeReads::trash_entries_of(InodeId ino) {
     return tables().trash.of_inode(ino, 0, TrashTable::kEnd);
 }
+std::vector<TrashRow> TreeReads::trash_of_name(const TrashRow& newest, uint32_t limit) {
+    return tables().trash.of_name(newest, limit);
+}
+std::vector<TrashRow> TreeReads::trash_in_directory(const TrashRow& after, uint32_t limit) {
+    return tables().trash.next_in_directory(after, limit);
+}
+uint64_t TreeReads::young_trash_before_newest(uint64_t count) {
+    return tables().trash.young_before_newest(count);
+}
 std::optional<TrashRow> TreeReads::last_trashed(InodeId parent, std::string_view name) {
     return tables().trash.last_named(parent, name);
 }

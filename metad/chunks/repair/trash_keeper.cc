@@ -23,6 +23,7 @@ void TrashKeeper::tick(bool may_purge) {
     clock_.tick();
     if (leader_.loop.now() - purged_at_ > kDay) chunkds_.pressure.purged_inodes = 0;
     changes_bytes_ = -1;
+    if (may_purge && !std::exchange(is_purging_surplus_, true)) purge_surplus();
     if (!may_purge || is_purge(next_cleanup())) return;
     inodes_ = leader_.state.in_trash().inodes();
     is_only_young_ = true;
@@ -48,6 +49,34 @@ wire::ApplyCleanupT TrashKeeper::next_cleanup() {
     op.changes_bytes = changes_bytes_;
     if (leader_.format().has(Feature::trash_clock)) op.trash_time_ns = clock_.now();
     return op;
+}
+
+// Takes steps until nothing is left, or a purge is refused. The next beat continues.
+void TrashKeeper::purge_surplus() {
+    const Task again = leader_.guarded([this] { purge_surplus(); });
+    const Nanos now = leader_.cluster_time();
+    TrashSurplus next = surplus_;
+    wire::PurgeT purge;
+    bool has_more = true;
+    const auto step = [&] {
+        purge.entries = next.next_batch();
+        if (purge.entries.empty()) has_more = next.search(now);
+    };
+    if (!leader_.state.try_read(step, again)) return;
+    surplus_ = std::move(next);
+    const auto go_on = [this, again](bool more) {
+        is_purging_surplus_ = more;
+        if (more) leader_.loop.after(kPurgeEvery, again);
+    };
+    if (purge.entries.empty()) return go_on(has_more);
+    wire::ApplyMutationT command;
+    command.mutation = std::make_unique<wire::MutationT>();
+    command.mutation->op.Set(std::move(purge));
+    wire::CommandOpUnion op;
+    op.Set(std::move(command));
+    leader_.propose(std::move(op), [go_on](const Result<wire::MetaReplyT>& reply) {
+        go_on(reply && reply->errc == 0);
+    });
 }
 
 // A lower bound.

@@ -2,6 +2,7 @@
 // Decides which trash entries the next clean-up purges: those that have expired, and the oldest
 // when the chunkds or the metads run out of space. The entries of young files go first, and
 // purging only those raises no warning. On the metads, the change log goes before the trash.
+// It also purges the surplus versions and temporary files that trash_surplus.h finds.
 //
 // Sparse and shared files free less than their size, so an early purge proceeds in rounds. Each
 // waits until the chunkds have reported all earlier deletions, and then purges what still lacks.
@@ -9,6 +10,7 @@
 #pragma once
 
 #include "metad/chunks/repair/trash_clock.h"
+#include "metad/chunks/repair/trash_surplus.h"
 
 namespace lumeofs::metad {
 
@@ -20,6 +22,7 @@ public:
     wire::ApplyCleanupT next_cleanup();
 
 private:
+    void purge_surplus();
     void relieve_chunkds();
     void relieve_metads();
     uint64_t young_bytes(uint64_t enough) const;
@@ -27,6 +30,8 @@ private:
     Chunkds& chunkds_;
     LeaderCore& leader_ = chunkds_.leader;
     TrashClock clock_;
+    TrashSurplus surplus_{leader_.state};
+    bool is_purging_surplus_ = false;
     wire::ApplyCleanupT early_;   // the bounds of the purge in progress
     uint64_t inodes_ = 0;         // in the trash, at the last look during that purge
     int64_t changes_bytes_ = -1;  // the bound of the change log while the metads lack space

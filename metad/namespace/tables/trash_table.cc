@@ -46,7 +46,13 @@ TrashTable::TrashTable(Db& db, LateTables& late, ChangeTable& change_log, EditNo
              " ORDER BY entry DESC LIMIT 1000) t CROSS JOIN inode i ON i.ino=t.ino"
              " WHERE i.uid=?3 ORDER BY t.entry DESC LIMIT 1"),
       named_(db, "SELECT * FROM trash WHERE parent=?1 AND name=?2 ORDER BY entry DESC LIMIT 1"),
-      due_(db, "SELECT * FROM trash ORDER BY until, entry LIMIT 1") {
+      due_(db, "SELECT * FROM trash ORDER BY until, entry LIMIT 1"),
+      of_name_(db,
+               "SELECT * FROM trash INDEXED BY trash_name WHERE parent=?1 AND name=?2"
+               " AND entry<=?3 ORDER BY entry DESC LIMIT ?4"),
+      in_directory_(db,
+                    "SELECT * FROM trash INDEXED BY trash_name WHERE parent=?1"
+                    " AND (name, entry)>(?2, ?3) ORDER BY name, entry LIMIT ?4") {
     maybe_any_ = next_due().has_value();
 }
 
@@ -125,6 +131,23 @@ std::vector<TrashRow> TrashTable::newest_first(uint64_t before, uint32_t limit) 
 
 std::vector<TrashRow> TrashTable::of_inode(InodeId ino, uint64_t after, uint64_t before) {
     return read_entries(of_inode_.start(ino, after, before));
+}
+
+std::vector<TrashRow> TrashTable::of_name(const TrashRow& newest, uint32_t limit) {
+    return read_entries(of_name_.start(newest.parent, newest.name, newest.entry, limit));
+}
+
+std::vector<TrashRow> TrashTable::next_in_directory(const TrashRow& after, uint32_t limit) {
+    return read_entries(in_directory_.start(after.parent, after.name, after.entry, limit));
+}
+
+uint64_t TrashTable::young_before_newest(uint64_t count) {
+    uint64_t entry = 0;
+    late_.select(
+        "SELECT entry FROM young_trash ORDER BY entry DESC LIMIT 1 OFFSET ?1",
+        [&entry](const Statement::Cursor& row) { entry = row.u64(0); },
+        count);
+    return entry;
 }
 
 }  // namespace lumeofs::metad

@@ -41,6 +41,11 @@ public:
     std::vector<TrashRow> oldest_young(uint64_t before, uint32_t limit);
     std::vector<TrashRow> newest_first(uint64_t before, uint32_t limit);
     std::vector<TrashRow> of_inode(InodeId ino, uint64_t after, uint64_t before);
+    // The newest first.
+    std::vector<TrashRow> of_name(const TrashRow& newest, uint32_t limit);
+    // Those with the parent of `after`, by name and entry.
+    std::vector<TrashRow> next_in_directory(const TrashRow& after, uint32_t limit);
+    uint64_t young_before_newest(uint64_t count);  // the next older young entry; 0: none
     void forget_derived() { maybe_any_ = true; }
 
 private:
@@ -57,6 +62,8 @@ private:
     Statement owned_;
     Statement named_;
     Statement due_;
+    Statement of_name_;
+    Statement in_directory_;
     bool maybe_any_ = true;  // false: there is none
 };
 
