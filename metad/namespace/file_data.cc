@@ -5,6 +5,7 @@
 
 #include "common/base/planted_bug.h"
 #include "common/wire/chunk_state.h"
+#include "metad/namespace/freed_rules.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
@@ -246,7 +247,7 @@ void free_inode(OpContext& ctx, InodeRow row) {
         row.flags |= InodeFlags::kTrashed;
         return ctx.t.inodes.update(row);
     }
-    if (row.has(InodeFlags::kRule)) ctx.t.rules.save({row.ino});
+    if (row.has(InodeFlags::kRule)) remove_rule(ctx.t, row.ino);
     drop_range(ctx, row, 0, kLastChunkIndex);
     if (row.is_inline || row.is_symlink()) {
         const uint64_t bytes = ctx.t.inline_data.load(row.ino).size();

@@ -109,7 +109,8 @@ void OrphanKeeper::free_unused() {
     std::map<InodeId, Nanos> unused;
     wire::ApplyFreeOrphansT command;
     for (const InodeId ino : page) {
-        if (compare_holds(ino, &command) || may_be_open(ino)) continue;
+        if (compare_holds(ino, &command) || may_be_open(ino) || clients_.held_by_jobs.contains(ino))
+            continue;
         const auto known = unused_since_.find(ino);
         const Nanos since = known == unused_since_.end() ? now : known->second;
         unused.emplace(ino, since);

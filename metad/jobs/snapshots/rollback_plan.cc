@@ -117,6 +117,10 @@ RollbackStep RollbackPlan::make(const RollbackEntry& entry, const wire::AttrT& t
     op.rdev = then.rdev;
     op.exclusive = true;
     if (S_ISLNK(then.mode)) op.target = target.link_target(entry.past);
+    if (state_.format().has(Feature::whole_rollbacks)) {
+        op.revert = std::make_unique<wire::CloneT>(*revert(entry).op.AsClone());
+        op.revert->to = entry.unnamed.value;
+    }
     return unprotecting({entry.dir}, rollback_step(std::move(op)));
 }
 
@@ -240,11 +244,13 @@ void RollbackPlan::applied(RollbackEntry& entry,
         versions_[ino] = attr.version;
     }
     entry.is_begun = true;
-    if (step.op.AsClone()) {
+    const wire::MakeT* make = step.op.AsMake();
+    if (step.op.AsClone() || (make && make->revert)) {
         entry.offset = reply.changes;
         entry.is_reverted = !reply.more;
     }
-    if (!step.op.AsMake()) return;
+    if (!make) return;
+    if (attr.nlink == 0) return void(entry.unnamed = ino);
     entry.live = ino;
     const auto then = target.attr(entry.past);
     if (then && then->nlink > 1 && !S_ISDIR(then->mode) && !entry.is_separate)

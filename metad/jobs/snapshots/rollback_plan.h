@@ -32,6 +32,7 @@ struct RollbackEntry {
     bool is_separate = false;  // a quota forbids reusing the inode
     bool is_reverted = false;
     uint64_t offset = 0;       // of a revert that takes several commands
+    InodeId unnamed = {};      // the file that is being filled; it becomes `live` with its name
     InodeId unprotected = {};  // it had `unprotected_flags`, and may have other names
     uint32_t unprotected_flags = 0;
 };

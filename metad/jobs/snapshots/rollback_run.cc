@@ -199,6 +199,7 @@ void RollbackRun::answered(const JobPtr& job,
         ++changes;
         if (reply.more) job->attempts = 0;
         plan_.applied(job->entry, taken, reply);
+        if (job->entry.unnamed) leader_.clients.held_by_jobs.insert(job->entry.unnamed);
     } else if (reuses && !job->entry.is_separate && is_one_of(code, {Errc::xdev, Errc::dquot})) {
         job->entry.is_separate = true;
         job->entry.live = {};
@@ -236,6 +237,7 @@ void RollbackRun::skip(const JobPtr& job, Errc why) {
 
 void RollbackRun::finish(const JobPtr& job) {
     plan_.finished(job->entry);
+    leader_.clients.held_by_jobs.erase(job->entry.unnamed);
     if (job->descends && job->entry.live)
         stack_.push_back({.live = job->entry.live, .past = job->entry.past});
     if (--jobs_ == 0) start();

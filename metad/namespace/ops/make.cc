@@ -7,6 +7,7 @@
 #include "metad/namespace/mirror_state.h"
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
+#include "metad/namespace/ops/revert.h"
 #include "metad/namespace/orphans.h"
 #include "metad/namespace/permission.h"
 #include "metad/namespace/quotas.h"
@@ -46,15 +47,6 @@ Reply answer_existing(OpContext& ctx, const wire::MakeT& op, const DentryRow& de
     return reply;
 }
 
-InodeRow add_named(OpContext& ctx, const wire::MakeT& op, InodeRow& parent) {
-    const InodeRow row = new_inode(ctx, op, parent);
-    ctx.t.inodes.insert(row);
-    if (row.is_symlink()) set_inline(ctx.t, row, 0, as_view(op.target));
-    ctx.t.dentries.insert({parent.ino, op.name, row.ino, dentry_type(row), ++parent.last_cookie});
-    if (row.is_dir()) ++parent.nlink;
-    return row;
-}
-
 Reply make_nameless(OpContext& ctx, const wire::MakeT& op, const InodeRow& parent) {
     if (!S_ISREG(op.mode)) return reply_error(Errc::inval);
     // A mirror needs its scratch files also below a root that has become immutable.
@@ -91,6 +83,15 @@ InodeRow new_inode(OpContext& ctx, const wire::MakeT& op, const InodeRow& parent
     return row;
 }
 
+InodeRow add_named(OpContext& ctx, const wire::MakeT& op, InodeRow& parent) {
+    const InodeRow row = new_inode(ctx, op, parent);
+    ctx.t.inodes.insert(row);
+    if (row.is_symlink()) set_inline(ctx.t, row, 0, as_view(op.target));
+    ctx.t.dentries.insert({parent.ino, op.name, row.ino, dentry_type(row), ++parent.last_cookie});
+    if (row.is_dir()) ++parent.nlink;
+    return row;
+}
+
 static Reply make(OpContext& ctx, const wire::MakeT& op) {
     InodeRow parent;
     if (Errc e = load_dir(ctx.t, InodeId{op.parent}, &parent); e != Errc::ok) return reply_error(e);
@@ -112,6 +113,8 @@ static Reply make(OpContext& ctx, const wire::MakeT& op) {
     if (Errc e = check_quota(ctx, parent.ino, {.files = 1}); e != Errc::ok) return reply_error(e);
     if (Errc e = check_owners_of_new(ctx, parent); e != Errc::ok) return reply_error(e);
 
+    if (op.revert && !ctx.session && ctx.t.format().has(Feature::whole_rollbacks))
+        return recreate_inode(ctx, op, parent);
     const InodeRow row = add_named(ctx, op, parent);
     touch_dir(parent, ctx.now_ns);
     ctx.t.inodes.update(parent);

@@ -37,6 +37,8 @@ using Reply = wire::MetaReplyT;
 // --- parts of mutations that others use
 // Numbers and counts a new inode, and stores its ACLs. The caller inserts the row.
 InodeRow new_inode(OpContext& ctx, const wire::MakeT& op, const InodeRow& parent);
+// The same, and inserts it with its name. The caller saves `parent`.
+InodeRow add_named(OpContext& ctx, const wire::MakeT& op, InodeRow& parent);
 uint64_t content_stamp(const InodeRow& row);  // common/wire/label.h
 // The device 0:0 that a rename leaves at the old name. The caller saves `parent`.
 void make_whiteout(OpContext& ctx, InodeRow& parent, const std::string& name);

@@ -8,6 +8,8 @@
 #include "common/base/name_rules.h"
 #include "common/wire/bounds.h"
 #include "metad/namespace/file_data.h"
+#include "metad/namespace/freed_rules.h"
+#include "metad/namespace/names.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
@@ -151,6 +153,49 @@ void InodeRevert::revert_attributes() {
     to_.flags = (to_.flags & ~kRevertedFlags) | (from_.flags & kRevertedFlags);
 }
 
+// Saves `to`. Requires: its tail, if any, can be cut.
+Reply revert_step(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, InodeRow& to) {
+    InodeRevert revert(ctx, op.snapshot, from, to);
+    uint64_t offset = to.is_regular() ? op.from_offset : kDataReverted;
+    const bool has_tail = to.is_regular() && ctx.t.growers.load(to.ino);
+    // A cleanup cannot hide rows of its own command, so the tail gets a command to itself.
+    if (has_tail) {
+        cut_tail(ctx, to);
+    } else if (offset < kDataReverted) {
+        offset = revert.revert_data(offset);
+        const bool is_mixed = offset < kDataReverted && ctx.rows_used() > 0;
+        if (is_mixed && ctx.t.format().has(Feature::whole_rollbacks))
+            to.flags |= InodeFlags::kDataPending;
+    }
+    const bool is_complete = !has_tail && offset >= kDataReverted && revert.revert_xattrs();
+    count_data_change(ctx.t, to);
+    if (is_complete) revert.revert_attributes();
+    touch(to, ctx.now_ns);
+    ctx.t.inodes.update(to);
+    Reply reply = reply_attr(to);
+    reply.more = !is_complete;
+    reply.changes = offset;
+    return reply;
+}
+
+// A regular file gets no name yet. The rule comes first, because chunks follow the policy.
+InodeId add_empty_inode(OpContext& ctx, const wire::MakeT& op, InodeRow& parent) {
+    InodeRow row = S_ISREG(op.mode) ? new_inode(ctx, op, parent) : add_named(ctx, op, parent);
+    if (row.is_regular()) {
+        row.nlink = 0;
+        ctx.t.orphans.insert(row.ino);
+        ctx.t.inodes.insert(row);
+    }
+    RuleRow rule = last_rule(ctx.t, InodeId{op.revert->from}, op.revert->snapshot);
+    rule.ino = row.ino;
+    rule.bytes.since = rule.inodes.since = 0;
+    if (rule == RuleRow{row.ino}) return row.ino;
+    row.flags |= InodeFlags::kRule;
+    ctx.t.inodes.update(row);
+    ctx.t.rules.save(rule);
+    return row.ino;
+}
+
 }  // namespace
 
 bool is_rollback_step(Tables& t, const wire::MutationT& mutation) {
@@ -170,23 +215,26 @@ Reply revert_inode(OpContext& ctx, const wire::CloneT& op) {
     const bool has_tail = to->is_regular() && ctx.t.growers.load(to->ino);
     if (Errc e = has_tail ? can_cut_tail(ctx.t, *to) : Errc::ok; e != Errc::ok)
         return reply_error(e);
+    return revert_step(ctx, op, *from, *to);
+}
 
-    InodeRevert revert(ctx, op.snapshot, *from, *to);
-    uint64_t offset = to->is_regular() ? op.from_offset : kDataReverted;
-    // A cleanup cannot hide rows of its own command, so the tail gets a command to itself.
-    if (has_tail) {
-        cut_tail(ctx, *to);
-    } else if (offset < kDataReverted) {
-        offset = revert.revert_data(offset);
-    }
-    const bool is_complete = !has_tail && offset >= kDataReverted && revert.revert_xattrs();
-    count_data_change(ctx.t, *to);
-    if (is_complete) revert.revert_attributes();
-    touch(*to, ctx.now_ns);
-    ctx.t.inodes.update(*to);
-    Reply reply = reply_attr(*to);
-    reply.more = !is_complete;
-    reply.changes = offset;
+Reply recreate_inode(OpContext& ctx, const wire::MakeT& op, InodeRow& parent) {
+    const wire::CloneT& source = *op.revert;
+    if (!is_in_snapshot(ctx.t, InodeId{source.from}, source.snapshot))
+        return reply_error(Errc::stale);
+    const auto from = Moment(ctx.t, source.snapshot).inode(InodeId{source.from});
+    if (!from) return reply_error(Errc::noent);
+    if (((from->mode ^ op.mode) & S_IFMT) != 0) return reply_error(Errc::inval);
+    const InodeId ino = source.to != 0 ? InodeId{source.to} : add_empty_inode(ctx, op, parent);
+    std::optional<InodeRow> to = ctx.t.inodes.load(ino);
+    if (!to || (source.to != 0 && (to->nlink != 0 || !to->is_regular() || !from->is_regular())))
+        return reply_error(Errc::noent);
+
+    Reply reply = revert_step(ctx, source, *from, *to);
+    if (to->nlink == 0 && reply.more) return reply;
+    touch_dir(parent, ctx.now_ns);
+    to->nlink == 0 ? add_name(ctx, *to, parent, op.name) : ctx.t.inodes.update(parent);
+    reply.attr = reply_attr(*to).attr;
     return reply;
 }
 

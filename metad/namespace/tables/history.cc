@@ -67,7 +67,8 @@ History::History(Db& db, const State& state, SnapshotTable& snapshots, InodeTabl
               " SELECT parent, born, died FROM old_dentry WHERE ino=?1 AND died>?2"),
       hidden_since_(db,
                     "SELECT min(stamp) FROM cleanup WHERE ino=?1 AND kind=1"
-                    " AND ?2 BETWEEN first AND last AND stamp>?3") {}
+                    " AND ?2 BETWEEN first AND last AND stamp>?3"),
+      insert_rule_(db, "INSERT INTO old_xattr VALUES(?1, ?2, ?3, x'', ?4, 0)") {}
 
 // --- keeping
 
@@ -96,6 +97,14 @@ void History::keep_xattr(InodeId ino, std::string_view name) {
     keep(kXattrs, state_.applied, ino, name);
 }
 void History::keep_inline(InodeId ino) { keep(kInlineData, state_.applied, ino); }
+
+void History::keep_rule(InodeId ino, View encoded) {
+    const uint64_t snapshot = cover(ino, 0, state_.applied);
+    if (snapshot == 0) return;
+    const uint64_t before = db_.changes();
+    insert_rule_.run(state_.applied, snapshot, ino, encoded);
+    changes_ += db_.changes() - before;
+}
 
 // A row that waits for its clean-up died when it was hidden [74 a late clean-up].
 bool History::keep_piece(const MapRow& row) {

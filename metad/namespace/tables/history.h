@@ -65,6 +65,8 @@ public:
     void keep_dentry(InodeId parent, std::string_view name);
     void keep_xattr(InodeId ino, std::string_view name);
     void keep_inline(InodeId ino);
+    // For all snapshots of an inode that is being freed (metad/namespace/freed_rules.h).
+    void keep_rule(InodeId ino, View encoded);
     // True: the old row names the chunk now.
     bool keep_piece(const MapRow& row);
     // Changes of the database by all these: one or two for a row.
@@ -122,6 +124,7 @@ private:
     Statement version_before_;
     Statement places_;
     Statement hidden_since_;
+    Statement insert_rule_;
     uint64_t changes_ = 0;
     // Of directories. The past does not change, so an answer holds while its snapshot is there.
     std::map<Span, uint64_t> covers_;

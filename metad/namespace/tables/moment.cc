@@ -21,7 +21,7 @@ PastStatements::PastStatements(Db& db)
                        "dentry",
                        "parent=?1 AND name>=?3") " ORDER BY name"),
       xattr(db, LFS_PAST("value", "xattr", "ino=?1 AND name=?3")),
-      xattr_names(db, LFS_PAST("name", "xattr", "ino=?1") " ORDER BY name LIMIT ?3"),
+      xattr_names(db, LFS_PAST("name", "xattr", "ino=?1 AND name>x''") " ORDER BY name LIMIT ?3"),
       inline_data(db, LFS_PAST("data", "inline_data", "ino=?1")),
       // A piece that was hidden after the snapshot still counts.
       pieces(db,

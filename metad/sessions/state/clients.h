@@ -23,6 +23,7 @@ public:
     SessionRegistry sessions;
     LeaseTable leases;
     ReadLeases readers;
+    std::set<InodeId> held_by_jobs;      // orphans that this leader is filling
     uint64_t refused_writes = 0;         // by the write fence
     Task on_recall_from_absent = [] {};  // of a session that is not attached
 

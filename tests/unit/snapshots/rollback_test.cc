@@ -304,7 +304,9 @@ TEST_CASE_FIXTURE(SnapshotCluster, "rollback: a stop leaves no file half restore
     snapshot("then");
     for (const std::string& name : a.entries(a.ino("/top")))
         REQUIRE(a.remove("/top/" + name).is_ok());
+    std::string first = "000";
     SUBCASE("by an error") {
+        first = "001";  // smaller files have filled the quota before 000 could get its name
         const Json quota = {{"path", "/top"}, {"limit_inodes", "10"}};
         REQUIRE(cluster.admin({"PUT", "/quotas", quota}).is_ok());
         begin_rollback("then");
@@ -318,7 +320,7 @@ TEST_CASE_FIXTURE(SnapshotCluster, "rollback: a stop leaves no file half restore
     }
     const std::vector<std::string> names = b.entries(b.ino("/top"));
     CHECK((names.size() >= 10 && names.size() < 200));
-    CHECK(names.front() == "000");
+    CHECK(names.front() == first);
     for (const auto& entry : b.survey("/top")) {
         const std::string& path = entry.first;
         if (!path.empty()) CHECK_MESSAGE((entry.second == then.at(path)), path);
@@ -326,6 +328,123 @@ TEST_CASE_FIXTURE(SnapshotCluster, "rollback: a stop leaves no file half restore
     REQUIRE(cluster.admin({"DELETE", "/quotas", {{"path", "/top"}}}).is_ok());
     roll_back("then");
     CHECK(b.entries(b.ino("/top")).size() == 200);
+}
+
+void make_image(PathClient& client, uint64_t seed) {  // too many pieces for one command
+    for (uint64_t i = 0; i < 300; ++i)
+        REQUIRE(client.put("/top/image", pattern(seed + i, 10), i * kChunkSize).is_ok());
+}
+
+TEST_CASE_FIXTURE(SnapshotCluster, "rollback: no command shows a name before its contents") {
+    make_image(a, 0);
+    REQUIRE(a.put("/top/small", pattern(1, 100)).is_ok());
+    REQUIRE(a.make_directory("/top/dir").is_ok());
+    REQUIRE(a.set_mode(a.ino("/top/dir"), 0751, 7).is_ok());
+    const InodeId top = a.ino("/top");
+    const auto shown = [&](const std::string& name) -> std::string {
+        const std::optional<InodeId> ino = state().resolve(top, name);
+        if (!ino) return "";
+        const wire::AttrT attr = *state().inode(*ino);
+        return fmt::format("{:o} {} {} {}", attr.mode, attr.gid, attr.size, attr.mtime);
+    };
+    const Survey then = b.survey("/top");
+    snapshot("then");
+    std::map<std::string, std::string> whole;
+    for (const std::string& name : a.entries(top)) {
+        whole[name] = shown(name);
+        REQUIRE(a.remove("/top/" + name).is_ok());
+    }
+    REQUIRE(a.sync_all().is_ok());
+    const uint64_t inodes = state().totals().inodes + whole.size();
+    const auto is_filling = [&] { return !state().orphans({}, 1).empty(); };
+    REQUIRE(cluster.run_until([&] { return !is_filling(); }));
+
+    std::set<std::string> wrong;
+    const auto watch_until = [&](const std::function<bool()>& done) {
+        REQUIRE(cluster.run_until([&] {
+            for (const auto& [name, attributes] : whole) {
+                if (!shown(name).empty() && shown(name) != attributes) wrong.insert(name);
+            }
+            return done();
+        }));
+    };
+    begin_rollback("then");
+    SUBCASE("at full speed") {}
+    SUBCASE("with commands that are slower than the freeing of orphans") {
+        for (size_t i = 0; i < 3; ++i) cluster.servers().metad(i).sync_cost = 700 * kMillisecond;
+    }
+    SUBCASE("with a new leader in the middle of a file") {
+        watch_until([&] { return is_filling() || !shown("image").empty(); });
+        cluster.change_leader();
+    }
+    watch_until([&] { return !shown("image").empty() && !shown("small").empty(); });
+    for (size_t i = 0; i < 3; ++i) cluster.servers().metad(i).sync_cost = 0;
+    CHECK(rollback_result()["state"].text() == "done");
+    CHECK(fmt::format("{}", fmt::join(wrong, " ")) == "");
+    CHECK(differences(then, b.survey("/top")) == "");
+    CHECK(cluster.run_until([&] { return state().totals().inodes == inodes; }));
+}
+
+TEST_CASE_FIXTURE(SnapshotCluster, "rollback: a mix of two versions is marked as incomplete") {
+    make_image(a, 0);
+    const InodeId ino = a.ino("/top/image");
+    const Survey then = b.survey("/top");
+    snapshot("then");
+    make_image(a, 1);
+    REQUIRE(a.sync_all().is_ok());
+    const auto is_marked = [&] {
+        return (state().inode(ino)->flags & InodeFlags::kDataPending) != 0;
+    };
+    begin_rollback("then");
+    CHECK(cluster.run_until(is_marked, kMinute));
+    CHECK(rollback_result()["state"].text() == "done");
+    CHECK_FALSE(is_marked());
+    CHECK(differences(then, b.survey("/top")) == "");
+}
+
+TEST_CASE_FIXTURE(SnapshotCluster, "rollback: recreated inodes get their last quota and policy") {
+    const std::map<std::pair<std::string, std::string>, std::string> rules = {
+        {{"/top/dir", "lumeofs.policy"}, "replica:2"},
+        {{"/top/dir", "lumeofs.quota.bytes"}, "1M:2M"},
+        {{"/top/dir", "lumeofs.quota.inodes"}, "2"},
+        {{"/top/dir", "lumeofs.quota.grace"}, "2d"},
+        {{"/top/dir", "lumeofs.trash"}, "0"},
+        {{"/top/file", "lumeofs.policy"}, "replica:2"}};
+    const auto rule = [&](const std::pair<std::string, std::string>& key) {
+        const InodeId ino = b.ino(key.first);
+        const auto value =
+            b.wait<Bytes>([&](auto done) { b.vfs->getxattr(b.caller, ino, key.second, done); });
+        return value ? std::string(as_text(*value)) : "none";
+    };
+    SUBCASE("that were freed") {}
+    SUBCASE("that are in the trash") {
+        REQUIRE(cluster.admin({"PUT", "/trash/time", {{"path", "/"}, {"keep", "1d"}}}).is_ok());
+    }
+    REQUIRE(a.make_directory("/top/dir").is_ok());
+    for (const char* path : {"/top/dir/inner", "/top/file"})
+        REQUIRE(a.put(path, pattern(1, 9'000)).is_ok());
+    snapshot("then");
+    std::map<std::pair<std::string, std::string>, std::string> before;
+    for (const auto& [key, value] : rules) {
+        REQUIRE(a.set_xattr(a.ino(key.first), key.second, {value.begin(), value.end()}).is_ok());
+        before[key] = rule(key);
+    }
+    const Survey then = b.survey("/top/.snap/then");
+    snapshot("later");
+    for (const char* path : {"/top/dir/inner", "/top/dir", "/top/file"})
+        REQUIRE(a.remove(path).is_ok());
+    REQUIRE(a.sync_all().is_ok());
+    REQUIRE(ask("DELETE", "", {{"path", "/top"}, {"name", "later"}}).is_ok());
+    cluster.run_for(kMinute);
+    CHECK(differences(then, a.survey("/top/.snap/then")) == "");
+
+    roll_back("then");
+    for (const auto& one : before) CHECK(rule(one.first) == one.second);
+    CHECK(b.put("/top/dir/second", {1}).is_ok());
+    CHECK(b.put("/top/dir/third", {1}).code() == Errc::dquot);
+    for (const std::string& name : snapshot_names())
+        REQUIRE(ask("DELETE", "", {{"path", "/top"}, {"name", name}}).is_ok());
+    CHECK(cluster.run_until([&] { return state().old_rows() == 0; }));
 }
 
 TEST_CASE_FIXTURE(SnapshotCluster, "rollback: a new directory with snapshots is reported") {
