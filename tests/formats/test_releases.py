@@ -57,6 +57,7 @@ def test_this_tree_passes():
     (NUMBERS, r"lumeofs.wire.SavedMount +4 .*?\n", "", "has lost a line of release 0.2.0"),
     ("tests/formats/fixtures/chunkd_families.6", r"\n", "\n\n", "is not as release 0.2.0 wrote it"),
     (FORMAT_TABLE, "::host}", "::MAX}", "format 3 of release 0.3.0 is still open"),
+    (FORMAT_TABLE, "::change_log}", "::MAX}", "format 4 of release 0.4.0 is still open"),
     (f"{RECORDS}/0.3.0/release.json", "fcdcd136", "v0.3.0", "names v0.3.0 instead of a commit"),
     ("common/base/release.h", r"kOldestFormat = \d+", "kOldestFormat = 99", "kOldestFormat is 99"),
 ])
