@@ -120,13 +120,30 @@ void remove_superseded(Tables& t, const ChangeRow& row) {
             row.place && earlier.place
                 ? row.place->path == earlier.place->path && row.place->chain == earlier.place->chain
                 : earlier.number == head.last;
-        if (is_same) return t.change_log.remove(earlier);
+        if (is_same) return t.change_log.remove({&earlier, 1});
     }
+}
+
+// A file gets a record under each name, so changing it through each name would take quadratic
+// space. The records of its author's previous change of this kind go, however old they are, except
+// under the names that the file has lost since. `like` is about to be appended at all `places`.
+void remove_superseded_links(Tables& t,
+                             const ChangeRow& like,
+                             const std::vector<ChangePlace>& places) {
+    std::map<std::string_view, const ChangePlace*> by_path;
+    for (const ChangePlace& place : places) by_path[place.path] = &place;
+    std::vector<ChangeRow> earlier = t.change_log.last_linked(like, kLinksRecordedMax);
+    std::erase_if(earlier, [&by_path](const ChangeRow& row) {
+        const auto found = by_path.find(row.place->path);
+        return found == by_path.end() || found->second->chain != row.place->chain;
+    });
+    t.change_log.remove(earlier);
 }
 
 void append_change(Tables& t, ChangeRow& row) {
     row.time = t.state.now_ns;
-    if (row.kind == ChangeKind::written || row.kind == ChangeKind::gap) remove_superseded(t, row);
+    if (!row.is_linked && (row.kind == ChangeKind::written || row.kind == ChangeKind::gap))
+        remove_superseded(t, row);
     const uint64_t bytes = t.change_log.head().bytes;
     const uint64_t bound = t.directives.amount(wire::DirectiveKind::change_log);
     if (bytes > bound && bytes - bound < kExcessDroppedAtOnce) drop_changes_early(t, false);
@@ -157,6 +174,12 @@ uint64_t first_change_number(const State& state) {
     put_le(identity, state.cluster.cluster_id_high);
     put_le(identity + sizeof(uint64_t), state.cluster.cluster_id_low);
     return (checksum_seeded(View(identity), state.group) % (uint64_t{1} << 19) + 1) << 36;
+}
+
+// A commit may have the writes of several users.
+ChangeAuthor author_of(ChangeKind kind, ChangeAuthor author) {
+    if (kind == ChangeKind::written) author.uid.reset();
+    return author;
 }
 
 constexpr uint32_t edit_bit(InodeEdit::Kind kind) { return 1u << kind; }
@@ -239,8 +262,7 @@ void ChangeRecorder::append(ChangeRow& row) {
         if (has_two) append_gap(row.ino, row.old_place);
         return append_gap(row.ino, row.place);
     }
-    row.author = author_;
-    if (row.kind == ChangeKind::written) row.author.uid.reset();
+    row.author = author_of(row.kind, author_);
     append_change(t_, row);
 }
 
@@ -291,8 +313,15 @@ void ChangeRecorder::record_inode(InodeId ino, uint32_t kinds) {
                                      std::pair(InodeEdit::attributes, ChangeKind::attributes),
                                      std::pair(InodeEdit::closed, ChangeKind::closed)}) {
         if ((kinds & edit_bit(edit)) == 0) continue;
+        ChangeRow row{
+            .kind = kind,
+            .ino = ino,
+            .type = inode->mode >> 12,
+            .author = author_of(kind, author_),
+            .is_linked = names.places.size() > 1 && t_.format().has(Feature::merged_attributes)};
+        if (row.is_linked) remove_superseded_links(t_, row, names.places);
         for (const ChangePlace& place : names.places) {
-            ChangeRow row{.kind = kind, .ino = ino, .type = inode->mode >> 12, .place = place};
+            row.place = place;
             append(row);
         }
     }

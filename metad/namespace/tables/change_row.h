@@ -25,6 +25,7 @@ struct ChangeAuthor {
     std::optional<uint32_t> uid = {};
     uint64_t credential = 0;
     std::string host = {};
+    bool operator==(const ChangeAuthor&) const = default;
 };
 
 // The fields are those of ChangeRecord in schema/meta.fbs. A stored gap with an inode stands only
@@ -41,6 +42,9 @@ struct ChangeRow {
     uint32_t replaced_type = 0;
     bool is_exchange = false;
     ChangeAuthor author = {};
+    // Format 5: one of the consecutive records that stand for one change of a file with several
+    // names. It is stored in the column of is_exchange, above the lowest bit.
+    bool is_linked = false;
 };
 
 // The counters of the log. Numbers begin at 2, so that no cursor is 0.

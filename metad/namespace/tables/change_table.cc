@@ -18,6 +18,7 @@ enum class ChangeKey : uint64_t {
     below_path = 2,
     file_in_path = 3,  // anything but a directory, directly in it
     directory_at_path = 4,
+    linked_change = 5,
 };
 constexpr uint64_t kKeyOfAllReaders = 0;  // for gaps, and for records deeper than this:
 constexpr size_t kIndexedDepthMax = 32;
@@ -37,6 +38,15 @@ uint64_t change_key(InodeId directory) {
     uint8_t bytes[sizeof(uint64_t)];
     put_le(bytes, directory.value);
     return checksum_seeded(View(bytes), static_cast<uint64_t>(ChangeKey::below_inode));
+}
+
+uint64_t linked_change_key(const ChangeRow& row) {
+    uint8_t bytes[4 * sizeof(uint64_t)];
+    put_le(bytes, row.ino.value);
+    put_le(bytes + 8, static_cast<uint64_t>(row.kind));
+    put_le(bytes + 16, row.author.session.value);
+    put_le(bytes + 24, row.author.uid ? uint64_t{*row.author.uid} : UINT64_MAX);
+    return checksum_seeded(View(bytes), static_cast<uint64_t>(ChangeKey::linked_change));
 }
 
 using BlockIndex = std::map<uint64_t, uint64_t>;  // the bits of each key
@@ -67,6 +77,7 @@ BlockIndex index_of_block(std::span<const ChangeRow> rows) {
             index[kKeyOfAllReaders] |= bit;
             continue;
         }
+        if (row.is_linked) index[linked_change_key(row)] |= bit;
         if (row.place) index_place(row, *row.place, bit, index);
         if (row.old_place) index_place(row, *row.old_place, bit, index);
     }
@@ -107,7 +118,8 @@ ChangeRow read_change(const Statement::Cursor& cursor) {
     if (row.kind == wire::ChangeKind::renamed) row.old_place = read_change_place(cursor, 7);
     row.replaced = cursor.id<InodeId>(9);
     row.replaced_type = cursor.u32(10);
-    row.is_exchange = cursor.flag(11);
+    row.is_exchange = (cursor.u32(11) & 1) != 0;
+    row.is_linked = (cursor.u32(11) & 2) != 0;
     row.author = read_change_author(cursor, 13);
     row.author.session = cursor.id<SessionId>(12);
     return row;
@@ -187,6 +199,27 @@ std::optional<ChangeRow> ChangeTable::first_from(uint64_t number) {
     return rows.empty() ? std::nullopt : std::optional(std::move(rows.front()));
 }
 
+std::vector<ChangeRow> ChangeTable::last_linked(const ChangeRow& like, size_t limit) {
+    const uint64_t keys[] = {linked_change_key(like)};
+    std::vector<ChangeRow> run;
+    for (uint64_t block = head_.last / kBlockRecords; block > 0;) {
+        const uint64_t first = block * kBlockRecords;
+        for (ChangeRow& row : select("SELECT * FROM change WHERE number BETWEEN ?1 AND ?2"
+                                     " AND ino=?3 ORDER BY number DESC",
+                                     std::max(first, head_.dropped + 1),
+                                     first + kBlockRecords - 1,
+                                     like.ino)) {
+            if (row.is_linked && row.kind == like.kind && row.author == like.author &&
+                (run.empty() || run.back().number == row.number + 1) && run.size() < limit)
+                run.push_back(std::move(row));
+        }
+        if (!run.empty() && run.back().number != first) break;
+        block =
+            run.empty() ? find_block(keys, block - 1, true).value_or(Block()).number : block - 1;
+    }
+    return run;
+}
+
 std::vector<ChangeRow> ChangeTable::rows_of_block(uint64_t block) {
     return range(block * kBlockRecords, (block + 1) * kBlockRecords - 1);
 }
@@ -234,20 +267,24 @@ void ChangeTable::append(ChangeRow& row) {
         packed_chain(old_place.chain),
         row.replaced,
         row.replaced_type,
-        row.is_exchange,
+        (row.is_exchange ? 1u : 0u) | (row.is_linked ? 2u : 0u),
         row.author.session,
         stored_uid(row.author),
         row.author.credential,
         row.author.host);
 }
 
-void ChangeTable::remove(const ChangeRow& row) {
-    const uint64_t block = row.number / kBlockRecords;
-    const bool is_indexed = block < head_.last / kBlockRecords;
-    const auto before = is_indexed ? rows_of_block(block) : std::vector<ChangeRow>();
-    late_.change("DELETE FROM change WHERE number=?1", row.number);
-    edit_head().bytes -= stored_bytes_of(row);
-    if (is_indexed) reindex(block, before, rows_of_block(block));
+void ChangeTable::remove(std::span<const ChangeRow> rows) {
+    for (auto row = rows.begin(); row != rows.end();) {
+        const uint64_t block = row->number / kBlockRecords;
+        const bool is_indexed = block < head_.last / kBlockRecords;
+        const auto before = is_indexed ? rows_of_block(block) : std::vector<ChangeRow>();
+        for (; row != rows.end() && row->number / kBlockRecords == block; ++row) {
+            late_.change("DELETE FROM change WHERE number=?1", row->number);
+            edit_head().bytes -= stored_bytes_of(*row);
+        }
+        if (is_indexed) reindex(block, before, rows_of_block(block));
+    }
 }
 
 std::optional<ChangeRow> ChangeTable::drop_oldest(Nanos until) {

@@ -47,8 +47,8 @@ public:
     void write_head();                           // before a commit
 
     uint64_t next_number();
-    void append(ChangeRow& row);  // gives it its number
-    void remove(const ChangeRow& row);
+    void append(ChangeRow& row);                   // gives it its number
+    void remove(std::span<const ChangeRow> rows);  // in ascending or descending order
     // Removes the records of the oldest block, but none that is newer than `until`. Returns the
     // last of them.
     std::optional<ChangeRow> drop_oldest(Nanos until);
@@ -56,6 +56,8 @@ public:
     std::vector<ChangeRow> range(uint64_t first, uint64_t last);
     std::vector<ChangeRow> of_inode(InodeId ino, uint64_t after);  // it scans; the newest first
     std::optional<ChangeRow> first_from(uint64_t number);
+    // The last consecutive linked records with the inode, kind and author of `like`; newest first.
+    std::vector<ChangeRow> last_linked(const ChangeRow& like, size_t limit);
 
     // Keys that find at least the records of a subtree. Those of a path also find the renames of
     // the directories above it.
