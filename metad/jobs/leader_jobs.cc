@@ -29,7 +29,8 @@ void LeaderJobs::tick() {
     // In every volume that serves clients. Outdated or just restored metadata must not replace or
     // expire a good snapshot, for example.
     if (!context_.parts.old.stops_clients())
-        tick_in_order({&rollbacks, &schedules, &writers, &incomplete, &stop_drain, &trees});
+        tick_in_order(
+            {&rollbacks, &schedules, &writers, &incomplete, &stop_drain, &trees, &overwrites});
 }
 
 }  // namespace lumeofs::metad

@@ -12,6 +12,7 @@
 #include "metad/jobs/snapshots/snapshot_schedules.h"
 #include "metad/jobs/stop_drain.h"
 #include "metad/jobs/trees/tree_jobs.h"
+#include "metad/jobs/unfinished_overwrites.h"
 #include "metad/jobs/volumes/volume_desk.h"
 #include "metad/jobs/writer_watch.h"
 
@@ -37,6 +38,7 @@ public:
     StopDrain stop_drain{context_};
     IncompleteFiles incomplete{context_};
     TreeJobs trees{context_};
+    UnfinishedOverwrites overwrites{context_};
 };
 
 }  // namespace lumeofs::metad

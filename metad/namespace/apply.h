@@ -17,6 +17,8 @@
 //   ApplyLapse: no_session, fenced: it is over with it.
 //   ApplyEndSession: fence_only: fence = its number (the same again if fenced already).
 //     no_session if unknown. A session may be ended without a fence (clean close).
+//   ApplyCutTails: without a session (format 5), nobody has a write lease of the inodes any more.
+//     No tail is cut; their overwrites end (overwrites.h).
 //   ApplyFreeOrphans: changes = how many were freed (others are no orphans, or for next time).
 //   ApplyCleanup: more, if there is more that it can do.
 //   ApplyNode: incarnation, nodes_version. conflict: the id belongs to another uuid. Empty

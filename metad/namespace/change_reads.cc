@@ -9,6 +9,7 @@
 
 #include "common/base/planted_bug.h"
 #include "metad/namespace/changes.h"
+#include "metad/namespace/tables/overwriter_table.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -229,6 +230,10 @@ std::optional<std::vector<std::string>> ChangeReads::paths_of(InodeId ino, Inode
 
 std::optional<ChangeAuthor> ChangeReads::trash_author(uint64_t entry) {
     return tables().change_log.trash_author(entry);
+}
+
+std::vector<InodeId> ChangeReads::overwritten_files(InodeId after, uint32_t limit) {
+    return OverwriterTable(tables().late).files(after, limit);
 }
 
 }  // namespace lumeofs::metad

@@ -51,6 +51,8 @@ public:
     // The present paths of a file below `root`. Nothing: they are too many, or too long.
     std::optional<std::vector<std::string>> paths_of(InodeId ino, InodeId root);
     std::optional<ChangeAuthor> trash_author(uint64_t entry);  // if the log was on at the removal
+    // The files that have an overwriter (overwrites.h), ascending. Needs cluster format 5.
+    std::vector<InodeId> overwritten_files(InodeId after, uint32_t limit);
 
 protected:
     ~ChangeReads() = default;

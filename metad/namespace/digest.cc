@@ -6,8 +6,11 @@
 
 #include <algorithm>
 #include <iterator>
+#include <numeric>
+#include <vector>
 
 #include "common/base/checksum.h"
+#include "metad/namespace/tables/overwriter_table.h"
 #include "metad/namespace/tables/tables.h"
 
 namespace lumeofs::metad {
@@ -37,16 +40,23 @@ constexpr uint64_t kEncoding = 1;  // of append_column(): raise it with every ch
 constexpr size_t kTables = std::size(kDigestOrder);
 constexpr size_t kParts = kTables + std::size(kIndexOrder);  // without late tables
 constexpr size_t kPartsWithLate = kParts + std::size(kLateOrder);
+constexpr size_t kOverwriterPart = kPartsWithLate + std::size(kChangeLogOrder);
 
 const TableOrder& table_of(size_t part) {
+    if (part == kOverwriterPart) return kOverwriterOrder;
     if (part >= kPartsWithLate) return kChangeLogOrder[part - kPartsWithLate];
     if (part >= kParts) return kLateOrder[part - kParts];
     return part >= kTables ? kIndexOrder[part - kTables] : kDigestOrder[part];
 }
 bool is_index(size_t part) { return part >= kTables && part < kParts; }
-size_t parts_in(Db& db) {
-    if (!LateTables(db).exist()) return kParts;
-    return kPartsWithLate + (ChangeTable::exists_in(db) ? std::size(kChangeLogOrder) : 0);
+// Ascending.
+std::vector<size_t> parts_in(Db& db) {
+    std::vector<size_t> parts(!LateTables(db).exist()      ? kParts
+                              : ChangeTable::exists_in(db) ? kOverwriterPart
+                                                           : kPartsWithLate);
+    std::iota(parts.begin(), parts.end(), 0);
+    if (OverwriterTable::exists_in(db)) parts.push_back(kOverwriterPart);
+    return parts;
 }
 
 // Binds the values that append_column() wrote; false if they are not as many as it takes.
@@ -94,16 +104,17 @@ int keys_of(size_t part) {
 }  // namespace
 
 Result<Compared> compare_rows(Db& db, View place, uint64_t seed) {
-    size_t part = place.empty() ? 0 : place[0];
-    const size_t parts = parts_in(db);
-    if (part >= parts) part = 0;
-    View after = place.empty() || part != place[0] ? View() : place.subspan(1);
+    const std::vector<size_t> parts = parts_in(db);
+    auto next = place.empty() ? parts.end() : std::ranges::find(parts, size_t{place[0]});
+    View after = next == parts.end() ? View() : place.subspan(1);
+    if (next == parts.end()) next = parts.begin();
     Compared result;
     result.digest = seed;
     uint32_t rows = 0;
     size_t bytes = 0;
     Bytes row;
-    for (; part < parts; ++part, after = {}) {
+    for (; next != parts.end(); ++next, after = {}) {
+        const size_t part = *next;
         const auto table = static_cast<uint8_t>(part);
         result.digest = checksum_seeded(View(&table, 1), result.digest);
         sqlite3_stmt* stmt = nullptr;
@@ -148,7 +159,7 @@ Result<uint64_t> digest_of(Db& db) {
     db.ensure_read();
     uint64_t digest = 0;
     Bytes bytes;
-    for (size_t part = 0, parts = parts_in(db); part < parts; ++part) {
+    for (const size_t part : parts_in(db)) {
         if (is_index(part)) continue;
         const TableOrder& table = table_of(part);
         digest = checksum_seeded(as_view(table.table), digest);

@@ -3,6 +3,7 @@
 
 #include <sys/stat.h>
 
+#include <array>
 #include <deque>
 
 #include "client/mount.h"
@@ -33,10 +34,15 @@ public:
                 return;
             }
             follow(server->state(), ++ticks_ % kTicksPerScan == 0);
+            // With an expiry in each beat, the followers may lag whenever their rest is checked.
+            if (finishing_ && ticks_ % kTicksPerScan == 0 &&
+                server->state().change_retention().keep < kDay)
+                order({"PUT", "/changes/keep", {{"keep", "1d"}}});
         }
         if (!tree_) return;
         read();
         check_pages();
+        for (size_t client = 0; client < images_.size(); ++client) overwrite(client);
         if (finishing_) return;
         change_names();
         if (random_.chance(1, 15)) administer();
@@ -45,6 +51,12 @@ public:
     void finish() override { finishing_ = true; }
 
     std::string unfinished() const override {
+        for (const auto& [ino, number] : synced_after_) {
+            const auto written = last_written_.find(ino);
+            if (std::max(complete_after_, written == last_written_.end() ? 0 : written->second) <=
+                number)
+                return fmt::format("C6: no record of a synced write to inode {}; ", ino.value);
+        }
         return tree_ && has_read_to_end_ ? "" : "the reader of the change log; ";
     }
 
@@ -67,6 +79,13 @@ private:
     struct Calls {
         uint64_t start = 0;
         size_t count = 0;
+    };
+
+    // A file that a program keeps open. After a failure it takes a new one, so that no later write
+    // hides a missing record.
+    struct Image {
+        Calls calls;
+        std::optional<client::Opened> file;
     };
 
     void follow(metad::StateMachine& state, bool compares) {
@@ -94,6 +113,7 @@ private:
             if (const std::string wrong = tree_->apply(row); !wrong.empty())
                 return cluster_.fail("C1: " + wrong);
             if (is_name_record(row.kind)) names_[row.number] = row.ino;
+            if (row.kind == wire::ChangeKind::written) last_written_[row.ino] = row.number;
         }
         if (const std::string wrong = stored ? tree_->compare(*stored) : ""; !wrong.empty())
             cluster_.fail("C2: " + wrong);
@@ -204,6 +224,35 @@ private:
         });
     }
 
+    void overwrite(size_t client) {
+        Image& image = images_[client];
+        if (image.calls.start != cluster_.client(client).starts) image.file.reset();
+        if (finishing_ ? !image.file : !random_.chance(1, 4)) return;
+        const std::string name = fmt::format("image{}", ticks_ * images_.size() + client);
+        on_client(client, image.calls, 1, [=, this, &image](client::Vfs& vfs, auto done) {
+            const auto close = [=, &vfs, &image] {
+                vfs.release(std::exchange(image.file, std::nullopt)->handle, done);
+            };
+            if (!image.file) {
+                return vfs.create({}, kRootInode, name, 0644, 2, [=, &image](const auto& file) {
+                    if (file) image.file = *file;
+                    done(file);
+                });
+            }
+            if (finishing_) return close();
+            const auto synced = [=, this, &image, after = cursor_.number](const Status& status) {
+                if (!status.is_ok()) return close();
+                synced_after_[image.file->attr.ino] = after;
+                done(status);
+            };
+            const Bytes block(2 * kBlockSize, static_cast<uint8_t>(ticks_));
+            const auto handle = image.file->handle;
+            vfs.write({}, handle, 0, Buffer::copy_of(block), [=, &vfs](const auto& written) {
+                written ? vfs.fsync({}, handle, true, synced) : close();
+            });
+        });
+    }
+
     void administer() {
         const Json snapshot = {{"path", "/changes"}, {"name", any_name()}};
         switch (random_.below(6)) {
@@ -236,6 +285,10 @@ private:
     metad::ChangeCursor cursor_;
     std::map<uint64_t, InodeId> names_;  // the name records, by number
     uint64_t complete_after_ = 0;        // `names_` lacks none after this number
+
+    std::array<Image, 2> images_;               // by client
+    std::map<InodeId, uint64_t> synced_after_;  // the log's end before a file's last synced write
+    std::map<InodeId, uint64_t> last_written_;  // its last `written` record
 
     Calls reads_, changes_;
     uint64_t read_to_ = 0;

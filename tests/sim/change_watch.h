@@ -6,6 +6,7 @@
 // records, or a gap (C3). In odd seeds the records expire within seconds, and the reader pauses.
 // Below /changes, a program and an administrator add what the other workloads lack: exchanges,
 // rollbacks, restores from the trash, and jobs.
+// Two programs overwrite a file and call fdatasync, and each such write must be recorded (C6).
 // single-thread: the simulation.
 #pragma once
 

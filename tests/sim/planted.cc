@@ -94,6 +94,7 @@ constexpr PlantedBug kPlanted[] = {
     {"metad.stored_exports_ignored", 0, 1, "deployers,maintenance,-all"},
     // The change log.
     {"ns.change_not_recorded", 0, 2, "changes,kill,brief,-all"},
+    {"ns.overwrites_not_recorded", 0, 2, "changes,leader-and-client,-all"},
     {"ns.expired_cursor_without_gap", 0, 1, "changes,kill,brief,-all"},
     // Erasure coding.
     {"ns.job_is_unknown", 0, 5, "coding,kill,-all"},

@@ -8,11 +8,13 @@
 #include "metad/namespace/records/export_table.h"
 #include "metad/namespace/replies.h"
 #include "metad/namespace/snapshot_locks.h"
+#include "metad/namespace/tables/overwriter_table.h"
 
 namespace lumeofs::metad {
 
 static void add_tables_of_format(Tables& t) {
     if (t.format().has(Feature::stored_sums) && !t.tree.has_counted_holes()) t.tree.count_holes();
+    if (t.format().has(Feature::uncommitted_writes)) OverwriterTable::create_in(t.db);
     if (t.late.exist() || !t.format().has(Feature::chunk_users)) return;
     t.late.create();
     t.chunks.build_holdings({});

@@ -8,6 +8,7 @@
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
+#include "metad/namespace/overwrites.h"
 #include "metad/namespace/permission.h"
 #include "metad/namespace/replies.h"
 
@@ -60,6 +61,19 @@ void count_change(Tables& t, const wire::CommitWriteT& op, InodeRow& row) {
     if (op.mtime == 0 && op.size <= row.size && op.written.empty()) return;
     count_data_change(t, row);
     if (op.appends && !row.is_inline && t.format().has(Feature::append_counts)) ++row.appends;
+}
+
+// A commit that states no size announces overwrites. A writer that has taken its lease again goes
+// on without a second announcement, but none of its commits says that it only appends (A9).
+void track_overwrites(OpContext& ctx, const wire::CommitWriteT& op, InodeRow& row) {
+    if (op.size == 0 && row.size > 0 && !row.is_inline && ctx.t.format().has(Feature::data_pending))
+        row.flags |= InodeFlags::kOverwriting;
+    if (op.release) {
+        row.flags &= ~InodeFlags::kOverwriting;
+        remove_overwriter(ctx.t, row.ino, ctx.session);
+    } else if (row.has(InodeFlags::kOverwriting) && !op.appends && !row.is_inline) {
+        add_overwriter(ctx.t, row.ino, ctx.session);
+    }
 }
 
 }  // namespace
@@ -122,10 +136,7 @@ static Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
         row.flags &= ~InodeFlags::kIncomplete;
         if (op.incomplete) row.flags |= InodeFlags::kIncomplete;
     }
-    // A commit that states no size announces overwrites.
-    if (op.size == 0 && row.size > 0 && !row.is_inline && ctx.t.format().has(Feature::data_pending))
-        row.flags |= InodeFlags::kOverwriting;
-    if (op.release) row.flags &= ~InodeFlags::kOverwriting;
+    track_overwrites(ctx, op, row);
     if (!op.data_pending) row.flags &= ~InodeFlags::kDataPending;
     set_gathered(ctx, op.attrs.get(), row);
     touch_since(row, op.ctime_ns, ctx.now_ns);

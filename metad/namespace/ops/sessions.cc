@@ -9,6 +9,7 @@
 #include "common/wire/write_name.h"
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/ops/op.h"
+#include "metad/namespace/overwrites.h"
 #include "metad/namespace/replies.h"
 #include "metad/namespace/tables/lost_writer_table.h"
 #include "metad/namespace/writer_name.h"
@@ -67,6 +68,7 @@ Reply lapse(OpContext& ctx, const wire::ApplyLapseT& op) {
     } else {
         fence(ctx, *row);
         ctx.t.sessions.set_lapsed(id, ctx.index, row->lapsed != 0 ? row->lapsed : ctx.index);
+        interrupt_overwrites(ctx.t, id);
     }
     return Reply();
 }
@@ -130,6 +132,10 @@ bool cut_growers_of(OpContext& ctx, SessionId session) {
 }
 
 Reply cut_tails(OpContext& ctx, const wire::ApplyCutTailsT& op) {
+    if (op.session == 0) {
+        end_overwrites(ctx.t, op.inodes);
+        return Reply();
+    }
     for (uint64_t ino : op.inodes) {
         if (ctx.rows_used() + kRowsPerFreeMax > kMaxRowsPerCommand) break;
         // Another one may have begun to write there meanwhile.
@@ -153,6 +159,7 @@ Reply end_session(OpContext& ctx, const wire::ApplyEndSessionT& op) {
         reply.fence = ctx.index;
         return reply;
     }
+    end_overwrites(ctx.t, id);
     ctx.t.sessions.set_ending(id);
     ctx.t.inode_ranges.save(id, {});
     ctx.t.loans.remove_all(id);

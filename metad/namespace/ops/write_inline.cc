@@ -6,6 +6,7 @@
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
+#include "metad/namespace/overwrites.h"
 #include "metad/namespace/permission.h"
 #include "metad/namespace/replies.h"
 
@@ -55,6 +56,8 @@ static Reply write_inline(OpContext& ctx, const wire::WriteInlineT& op) {
     if (op.clear_suid) row.mode = without_set_id(row.mode, true);
     row.flags &= ~InodeFlags::kIncomplete;
     if (!op.data_pending) row.flags &= ~InodeFlags::kDataPending;
+    if (op.release && row.has(InodeFlags::kOverwriting))
+        remove_overwriter(ctx.t, row.ino, ctx.session);
     count_data_change(ctx.t, row);
     set_gathered(ctx, op.attrs.get(), row);
     touch_since(row, op.ctime_ns, ctx.now_ns);

@@ -121,6 +121,9 @@ inline constexpr TableOrder kChangeLogOrder[] = {
     {"trash_author", "entry"},
 };
 
+// It comes last, from cluster format 5 on.
+inline constexpr TableOrder kOverwriterOrder = {"overwriter", "ino, session"};
+
 // Tables is large on purpose: it has one field for each table of the database.
 struct Tables {
     explicit Tables(Db& database)

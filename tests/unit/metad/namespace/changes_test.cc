@@ -284,7 +284,90 @@ TEST_CASE_FIXTURE(LoggedChanges, "change log: one command records a bounded amou
     cursor = sm->change_log_end();
     const uint64_t applied = command(std::move(apply)).changes;
     CHECK(applied < 20);
-    CHECK(read_all({.after = cursor}).size() == applied * kLinksRecordedMax);
+    CHECK(sm->change_log_end().number - cursor.number == applied * kLinksRecordedMax);
+}
+
+TEST_CASE_FIXTURE(LoggedChanges, "change log: changes through each hard link take linear space") {
+    constexpr size_t kFiles = 3, kNames = 70;
+    std::vector<uint64_t> inodes;
+    for (size_t i = 0; i < kFiles; ++i) inodes.push_back(file(kRoot, fmt::format("{}-0", i)));
+    for (size_t name = 1; name < kNames; ++name) {
+        for (size_t i = 0; i < kFiles; ++i) {
+            link(inodes[i], kRoot, fmt::format("{}-{}", i, name));
+            cursor = sm->change_log_end();
+            truncate(inodes[i], name);
+            set(inodes[i], "user.a", std::to_string(name));
+            closed(inodes[i], 7);
+            REQUIRE(read_all({.after = cursor}).size() == 3 * (name + 1));
+        }
+    }
+    CHECK(read_all({}).size() == 4 * kFiles * kNames);
+    CHECK(lines(read_all({.path = "/1-5"})) ==
+          ChangeLines{"added /1-5", "written /1-5", "attributes /1-5", "closed /1-5"});
+
+    for (size_t name = 1; name < kNames; ++name) {
+        set(inodes[1], "user.a", "x");
+        unlink(kRoot, fmt::format("1-{}", name));
+    }
+    CHECK(read_all({}).size() == 4 * kFiles * kNames + kNames - 1);
+    CHECK(lines(read_all({.path = "/1-5"})) ==
+          ChangeLines{
+              "added /1-5", "written /1-5", "closed /1-5", "attributes /1-5", "removed /1-5"});
+    keep(kDay, 1);
+    clean_all();
+    CHECK(sm->change_log_head().bytes == 0);
+}
+
+TEST_CASE_FIXTURE(LoggedChanges, "change log: the records of a hard link keep each author") {
+    const uint64_t f = file(kRoot, "f");
+    link(f, kRoot, "g");
+    news();
+    for (const uint32_t uid : {1U, 2U, 1U, 2U}) closed(f, uid);
+    as = session(2);
+    closed(f, 1);
+    std::vector<uint32_t> users;
+    for (const ChangeRow& row : read_all({kRootInode, "/g", cursor}))
+        users.push_back(*row.author.uid);
+    CHECK(users == std::vector<uint32_t>{1, 2, 1});
+}
+
+TEST_CASE_FIXTURE(LoggedChanges, "change log: too many interrupted overwrites give a gap") {
+    uint64_t deep = kRoot;
+    for (int i = 0; i < 60; ++i) deep = dir(deep, std::string(kMaxNameBytes, 'x'));
+    for (int i = 0; i < 30; ++i)
+        REQUIRE(commit(big_file(deep, std::to_string(i), 9'000), 0).errc == 0);
+    cursor = sm->change_log_end();
+    REQUIRE(end(as).errc == 0);
+    const std::vector<ChangeRow> rows = read_all({.after = cursor});
+    REQUIRE(rows.size() > 1);
+    CHECK(rows.size() < 30);
+    CHECK(rows.front().kind == wire::ChangeKind::written);
+    CHECK(rows.back().kind == wire::ChangeKind::gap);
+    CHECK(sm->overwritten_files({}, 1).empty());
+}
+
+TEST_CASE("change log: format 4 merges no hard links and records no interrupted overwrite") {
+    for (const uint32_t format : {4U, 5U}) {
+        CAPTURE(format);
+        Machine machine;
+        machine.boot();
+        machine.as = machine.session();
+        machine.command(record::Format{format}.save());
+        machine.command(record::ChangeRetention{kDay, kMiB}.save());
+        const uint64_t f = machine.file(kRoot, "f");
+        machine.link(f, kRoot, "g");
+        const ChangeCursor start = machine.sm->change_log_end();
+        wire::ClosedT close;
+        close.files.emplace_back(f, 7);
+        for (int i = 0; i < 2; ++i) machine.mutate(close);
+        CHECK(machine.sm->read_changes({.after = start}).rows.size() == (format == 4 ? 4 : 2));
+
+        machine.truncate(f, kChunkSize);
+        REQUIRE(machine.commit(f, 0).attr->flags == InodeFlags::kOverwriting);
+        const ChangeCursor announced = machine.sm->change_log_end();
+        machine.end(machine.as);
+        CHECK(machine.sm->read_changes({.after = announced}).rows.size() == (format == 4 ? 0 : 2));
+    }
 }
 
 TEST_CASE_FIXTURE(LoggedChanges, "change log: a read costs the same among ten times the records") {
