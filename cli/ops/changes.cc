@@ -63,6 +63,19 @@ private:
     size_t user_width_ = 0, host_width_ = 0;
 };
 
+// Empty if the file does not exist yet.
+Result<std::string> stored_change_cursor(const std::string& path) {
+    constexpr size_t kFileBytesMax = 4'096;
+    if (path.empty()) return Status(Errc::inval, "--cursor-file needs the name of a file");
+    std::error_code error;
+    if (!std::filesystem::exists(path, error) && !error) return std::string();
+    const Result<std::string> text = read_whole_file(path, kFileBytesMax);
+    if (!text) return Status(Errc::inval, format("cannot read a cursor: {}", text.status().text()));
+    const auto lines = content_lines(*text);
+    if (lines.empty()) return Status(Errc::inval, "cannot read a cursor from " + path);
+    return lines[0];
+}
+
 Result<Json> change_filters(Call& call) {
     Json filters = {{"limit", 1'000}};
     if (!call["remote"].is_null()) filters.set("path", call["remote"]);
@@ -70,16 +83,11 @@ Result<Json> change_filters(Call& call) {
         LFS_ASSIGN(const uint64_t uid, owner_id_of(call["user"].text(), true));
         filters.set("uid", uid);
     }
-    if (const std::string path = call["cursor_file"].text(); !path.empty()) {
+    if (!call["cursor_file"].is_null()) {
         if (!call["after"].is_null())
             return Status(Errc::inval, "give either --after or --cursor-file");
-        std::error_code error;
-        std::string cursor;
-        if (std::ifstream(path) >> cursor) {
-            filters.set("after", cursor);
-        } else if (std::filesystem::exists(path, error) || error) {
-            return Status(Errc::inval, "cannot read a cursor from " + path);
-        }
+        LFS_ASSIGN(const std::string cursor, stored_change_cursor(call["cursor_file"].text()));
+        if (!cursor.empty()) filters.set("after", cursor);
     }
     // A date is meant in this host's time zone.
     if (const std::string since = call["since"].text(); looks_like_date(since)) {
