@@ -212,6 +212,8 @@ install(DIRECTORY scripts/ops/ DESTINATION share/lumeofs/scripts USE_SOURCE_PERM
 install(DIRECTORY scripts/migrate DESTINATION share/lumeofs USE_SOURCE_PERMISSIONS
     PATTERN README.md EXCLUDE PATTERN __pycache__ EXCLUDE)
 install(TARGETS ${programs} RUNTIME DESTINATION bin)
+install(PROGRAMS scripts/sync/lumeofs-sync-changes DESTINATION bin)
+configure_file(scripts/sync/lumeofs-sync-changes bin/lumeofs-sync-changes COPYONLY)
 install(TARGETS mount.fuse.lumeofs umount.fuse.lumeofs RUNTIME DESTINATION sbin)
 install(TARGETS lumeofs-http RUNTIME DESTINATION libexec/lumeofs)
 install(DIRECTORY packaging/monitoring packaging/logrotate DESTINATION share/lumeofs)
