@@ -81,7 +81,7 @@ enum class Feature : uint32_t {
 
     clock_corrections = 5,   // stored times that lie ahead follow a correction of the clock
     marked_copies = 5,       // a copy of a file that has lost data is marked too
-    merged_attributes = 5,   // the change log merges repeated changes of attributes
+    merged_attributes = 5,   // the change log merges repeated changes of a hard link
     uncommitted_writes = 5,  // a write lease that ends without a commit counts as a change
     whole_rollbacks = 5,     // a rollback creates a name together with its contents
 };

@@ -6,8 +6,10 @@ lumeo_cluster_test(access 60 tests/system/access/run SKIP strangers_cost_little 
     certificates_expire a_manager_runs_a_subtree an_open_cluster_changes_over)
 lumeo_cluster_test(alerts_long 150 LONG system tests/system/alerts/run)
 lumeo_cluster_test(alerts 15 tests/system/alerts/run safeguards audited_jobs)
-lumeo_cluster_test(changes 15 tests/system/changes/run --rounds 1 settings authors manager rsync)
-lumeo_cluster_test(changes_long 600 LONG system tests/system/changes/run --count 100000 --rounds 60)
+lumeo_cluster_test(changes 30 tests/system/changes/run --rounds 1 settings authors manager rsync
+    rsync_limits)
+lumeo_cluster_test(changes_long 600 LONG system tests/system/changes/run --count 100000 --rounds 60
+    --deep)
 lumeo_cluster_test(config_long 50 LONG system tests/system/config/run)
 lumeo_cluster_test(config 15 tests/system/config/run --skip it_works_after_an_upgrade_from_3cbf8ef
     --skip live_keys_take_effect --skip a_restart_is_announced_and_an_edited_file_is_noticed)
