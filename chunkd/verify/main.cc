@@ -12,6 +12,7 @@
 #include "common/config/command_line.h"
 #include "common/env/daemon.h"
 #include "common/env/legacy_data.h"
+#include "common/env/page_cache.h"
 #include "common/env/posix_file_system.h"
 #include "common/rpc/nng_transport.h"
 
@@ -32,6 +33,10 @@ Result<Found> read_disks(FileSystem& fs, const chunkd::ChunkdConfig& config) {
     for (const std::string& dir : config.data_dirs) {
         LFS_ASSIGN(const bool used, fs.exists(dir + "/store"));
         if (!used) return Status(Errc::noent, dir + " holds no chunks: is its disk mounted?");
+        const std::string index = dir + "/store/index/";  // the other files are read directly
+        if (const auto names = fs.list(index)) {
+            for (const std::string& name : *names) drop_page_cache(index + name);
+        }
     }
     RealLoop loop;
     NngTransport unused(loop);

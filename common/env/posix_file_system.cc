@@ -21,12 +21,14 @@
 #include "common/base/assert.h"
 #include "common/env/flash_detection.h"
 #include "common/env/mount_table.h"
+#include "common/env/shortage.h"
 
 namespace lumeofs {
 namespace {
 
 constexpr mode_t kDirMode = 0750;
 constexpr mode_t kFileMode = 0640;
+constexpr uint64_t kFolioPagesMax = 2048;  // the limit of the page cache
 
 Status failed(std::string_view call, const std::string& path, int error) {
     const auto number = static_cast<uint16_t>(error == EDQUOT ? ENOSPC : error);
@@ -40,6 +42,12 @@ Status failed(std::string_view call, const std::string& path, int error) {
                               path,
                               name ? name : std::to_string(error).c_str(),
                               description ? description : "unknown"));
+}
+
+// A failed sync must not pass for a shortage, after which a call is repeated.
+Status failed_sync(std::string_view call, const std::string& path, int error) {
+    const Status status = failed(call, path, error);
+    return is_shortage(status.code()) ? Status(Errc::io, status.text()) : status;
 }
 
 template <typename Call>
@@ -66,10 +74,13 @@ private:
 class PosixFile final : public File {
 public:
     PosixFile(int fd, std::string path, bool direct)
-        : fd_(fd), path_(std::move(path)), direct_(direct) {}
+        : fd_(fd), path_(std::move(path)), direct_(direct) {
+        if (direct_) posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);  // see drop_cached()
+    }
 
     Result<size_t> read_at(uint64_t offset, MutableView into) override {
         check_alignment(offset, into.data(), into.size());
+        if (direct_) drop_cached(offset, into.size());
         size_t done = 0;
         while (done < into.size()) {
             ssize_t n = retried([&] {
@@ -146,7 +157,7 @@ public:
 
     Status sync() override {
         // Not retried, whatever it says: after a failure the kernel has forgotten what was dirty.
-        if (fdatasync(fd_.get()) < 0) return failed("fdatasync", path_, errno);
+        if (fdatasync(fd_.get()) < 0) return failed_sync("fdatasync", path_, errno);
         return ok_status();
     }
 
@@ -175,6 +186,19 @@ public:
     }
 
 private:
+    // A file system may accept O_DIRECT and still use the page cache, as ext4 does with fscrypt or
+    // data=journal. A cached page would hide a bad block from the scrub. The kernel drops only
+    // folios that lie wholly in the range.
+    void drop_cached(uint64_t offset, uint64_t length) const {
+        const uint64_t folio = kFolioPagesMax * static_cast<uint64_t>(getpagesize());
+        const uint64_t from = offset / folio * folio;
+        const uint64_t to = (offset + length + folio - 1) / folio * folio;
+        posix_fadvise(fd_.get(),
+                      static_cast<off_t>(from),
+                      static_cast<off_t>(to - from),
+                      POSIX_FADV_DONTNEED);
+    }
+
     void check_alignment(uint64_t offset, const void* data, size_t length) const {
         if (!direct_) return;
         LFS_ASSERT(offset % Buffer::kAlignment == 0 && length % Buffer::kAlignment == 0 &&
@@ -327,7 +351,7 @@ Status PosixFileSystem::remove(const std::string& path) {
 Status PosixFileSystem::sync_dir(const std::string& dir) {
     Descriptor fd(retried([&] { return ::open(dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
     if (fd.get() < 0) return failed("open", dir, errno);
-    if (fsync(fd.get()) < 0) return failed("fsync", dir, errno);
+    if (fsync(fd.get()) < 0) return failed_sync("fsync", dir, errno);
     return ok_status();
 }
 

@@ -2,12 +2,18 @@
 #include "common/env/posix_file_system.h"
 
 #include <doctest/doctest.h>
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <sys/mman.h>
+#include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+
+#include "common/env/page_cache.h"
 
 using namespace lumeofs;
 
@@ -174,4 +180,30 @@ TEST_CASE_FIXTURE(Scratch, "a lock dies with its process") {
     CHECK(fs.lock(path("lock")).is_ok());
     close(ready[0]);
     close(ready[1]);
+}
+
+TEST_CASE_FIXTURE(Scratch, "a read that verifies the disk drops cached pages") {
+    struct statfs kind {};
+    REQUIRE(statfs(dir.c_str(), &kind) == 0);
+    if (kind.f_type == TMPFS_MAGIC) return;  // its pages are the only copy
+    constexpr size_t kSize = 4 << 20, kOffset = 3 << 20;
+    REQUIRE(replace_file(fs, path("a"), Bytes(kSize, 1)).is_ok());
+    const auto is_cached = [&](size_t offset) {
+        const int fd = open(path("a").c_str(), O_RDONLY | O_CLOEXEC);
+        void* page = mmap(nullptr, 1, PROT_READ, MAP_SHARED, fd, static_cast<off_t>(offset));
+        unsigned char state = 0;
+        REQUIRE(mincore(page, 1, &state) == 0);
+        munmap(page, 1);
+        close(fd);
+        return (state & 1) != 0;
+    };
+    REQUIRE(is_cached(kOffset));
+    SUBCASE("a direct read") {
+        // Of the page before: where direct reads are buffered, they load their own range again.
+        Buffer block = Buffer::allocate(Buffer::kAlignment);
+        const auto file = fs.open(path("a"), {.direct = true});
+        REQUIRE((*file)->read_at(kOffset - block.size(), block.mutable_view()).is_ok());
+    }
+    SUBCASE("a whole file") { drop_page_cache(path("a")); }
+    CHECK(!is_cached(kOffset));
 }
