@@ -10,6 +10,7 @@
 #include "chunkd/store/moves/class_mover.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "common/env/shortage.h"
 
 namespace lumeofs::store {
 namespace {
@@ -77,7 +78,8 @@ Status ChunkStore::open_disks() {
     Status first_error;
     for (size_t i = 0; i < disks_.size(); ++i) {
         const Status status = lost[i].is_ok() ? disks_[i]->start(*lost[i]) : lost[i].status();
-        if (status.code() == Errc::config) return status;  // of another release: no failed disk
+        // The disk is of another release, or the process is at its limits: no disk has failed.
+        if (status.code() == Errc::config || is_shortage(status.code())) return status;
         if (status.is_ok()) continue;
         if (first_error.is_ok()) first_error = status;
         disks_[i]->health().take_out(

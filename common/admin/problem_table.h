@@ -303,7 +303,8 @@ inline constexpr ProblemKind kProblemKinds[] = {
      Concern::advice,
      "A disk or host keeps stalling, or over 1 % of a disk's reads and syncs took over a second.",
      "Its chunks are slow. While it stalls, new and active chunks go elsewhere if possible.",
-     "Check the disk (dmesg, iostat -x 1). `lumeofs node decommission NODE` drains the server."},
+     "Check the disk (dmesg, iostat -x 1), and the server's log for a lack of space or file "
+     "descriptors. `lumeofs node decommission NODE` drains the server."},
     {"LINK_BROKEN",
      Severity::warning,
      Concern::advice,

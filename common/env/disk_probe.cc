@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "common/env/shortage.h"
+
 namespace lumeofs {
 namespace {
 
@@ -18,8 +20,7 @@ Status write_probe(FileSystem& fs, const std::string& path) {
 
 Status probe_disk(FileSystem& fs, const std::string& path) {
     const Status status = write_probe(fs, path);
-    constexpr Errc kShortages[] = {Errc::nospc, Errc::mfile, Errc::nfile, Errc::nomem};
-    return std::ranges::count(kShortages, status.code()) > 0 ? ok_status() : status;
+    return status.code() == Errc::nospc || is_shortage(status.code()) ? ok_status() : status;
 }
 
 }  // namespace lumeofs

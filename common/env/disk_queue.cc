@@ -5,6 +5,7 @@
 
 #include "common/base/planted_bug.h"
 #include "common/base/result.h"
+#include "common/env/shortage.h"
 
 namespace lumeofs {
 namespace {
@@ -60,11 +61,8 @@ bool DiskQueue::Job::write_next() {
     return next < writes.size() && (status.is_ok() || planted_bug("queue.continues_after_error"));
 }
 
-bool DiskQueue::Job::undo_lack_of_space() {
-    if (status.code() != Errc::nospc || writes[next - 1].bytes == 0) return false;
-    status = {};
-    --next;
-    return true;
+bool DiskQueue::Job::lacks_space() const {
+    return status.code() == Errc::nospc && writes[next - 1].bytes != 0;
 }
 
 // A job ends where somebody waits.
@@ -94,20 +92,29 @@ void DiskQueue::continue_writes() {
         job, [job] { return job->write_next(); }, finished);
 }
 
+// A new job, because the completion of this one may still be on its way to the loop.
+void DiskQueue::repeat_last_write() {
+    const JobPtr tried = std::exchange(writing_, std::make_shared<Job>());
+    writing_->writes.swap(tried->writes);
+    writing_->done.swap(tried->done);
+    writing_->next = tried->next - 1;
+    release(tried);
+    retry_.start(kSecond, [this] {
+        if (is_shortage(wait_.why.code())) wait_.shortage_ended = loop_.now();
+        continue_writes();
+    });
+    if (wait_.why.code() != tried->status.code())
+        loop_.post([this, why = tried->status] { events_.waiting(why); });
+    wait_.why = tried->status;
+}
+
 void DiskQueue::finish_writes() {
-    if (events_.full && retries_ < kRetriesWhenFull && writing_->undo_lack_of_space()) {
-        // A new job, because the completion of this one may still be on its way to the loop.
-        const JobPtr tried = std::exchange(writing_, std::make_shared<Job>());
-        writing_->writes.swap(tried->writes);
-        writing_->done.swap(tried->done);
-        writing_->next = tried->next;
-        release(tried);
-        retry_.start(kSecond, [this] { continue_writes(); });
-        if (retries_++ == 0) loop_.post(events_.full);
-        return;
-    }
+    // A shortage has no limit: however long it lasts, the disk is good.
+    if (events_.waiting && (is_shortage(writing_->status.code()) ||
+                            (writing_->lacks_space() && wait_.retries++ < kRetriesWhenFull)))
+        return repeat_last_write();
     const JobPtr job = std::exchange(writing_, nullptr);
-    retries_ = 0;
+    wait_ = {.shortage_ended = wait_.shortage_ended};
     release(job);
     if (!job->status.is_ok()) return fail(job->status);
     for (const Write& write : job->writes) {
@@ -128,7 +135,7 @@ Status DiskQueue::drain() {
         LFS_TRY(run_now([job = writing_] { return !job->canceled && job->write_next(); }));
         finish_writes();
     }
-    return is_full() ? Status(Errc::nospc, "the file system is full") : failure_;
+    return is_full() ? wait_.why : failure_;
 }
 
 Status DiskQueue::run_now(IoWorkers::Step step) {
@@ -228,6 +235,10 @@ void DiskQueue::release(const JobPtr& job) {
     for (Task& done : std::exchange(job->done, {})) loop_.post(std::move(done));
 }
 
+Nanos DiskQueue::disk_time_since(Nanos began) const {
+    return loop_.now() - std::max(began, wait_.shortage_ended);
+}
+
 Nanos DiskQueue::longest_call() const {
     Nanos longest = 0;
     for (const JobPtr& job : running_) longest = std::max(longest, job->silent);
@@ -242,7 +253,8 @@ void DiskQueue::tick() {
         job->silent = job->advanced.exchange(false) ? 0 : job->silent + kStallTick;
         silent_ = std::min(silent_, job->silent);
     }
-    if (silent_ > kStallTick || is_stalled()) stalls_.add(kStallTick, loop_.now());
+    const bool stalls = is_stalled() && !is_shortage(wait_.why.code());
+    if (silent_ > kStallTick || stalls) stalls_.add(kStallTick, loop_.now());
     if (longest_call() >= kFailedAfter)
         return fail(Status(Errc::io, "the disk has not responded for two minutes"));
     if (longest_call() == kStalledAfter) events_.changed();
@@ -258,7 +270,7 @@ void DiskQueue::stop(const Status& why) {
     failure_ = Status(Errc::io, why.to_string());
     if (writing_) running_.push_back(std::exchange(writing_, nullptr));
     retry_.stop();
-    retries_ = 0;
+    wait_ = {};
     write_bytes_ = 0;
     for (const JobPtr& job : std::exchange(running_, {})) {
         job->canceled = true;

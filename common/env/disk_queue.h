@@ -3,8 +3,8 @@
 //
 //   Q1  Writes, syncs and changes of names run one at a time, in the order of submission. After a
 //       crash the disk has therefore seen a prefix of what a blocking program would have done.
-//   Q2  Nothing runs after a failed one (I3). A write that lacks space may be repeated instead;
-//       a sync never is, because it may have dropped the data.
+//   Q2  Nothing runs after a failed one (I3). A call that lacks space, a descriptor or memory may
+//       be repeated instead; a sync never is, because it may have dropped the data.
 //   Q3  when_written() waits for everything submitted before it.
 //
 // Reads run beside the writes, a few at a time. Background work takes turns: while users are active
@@ -40,9 +40,9 @@ public:
     struct Events {
         std::function<void(const Status&)> failed;
         Task changed;  // writes have completed, or the disk has stalled
-        // If set, a write that lacks space waits for it. Copy-on-write file systems need space even
-        // to overwrite.
-        Task full = {};
+        // If set, a write that lacks space, a descriptor or memory waits for it. Copy-on-write file
+        // systems need space even to overwrite.
+        std::function<void(const Status& why)> waiting = {};
     };
     struct Write {
         std::function<Status()> call;
@@ -74,9 +74,12 @@ public:
     bool has_room_for_reads(uint64_t owner = 0) const;
     bool is_writing() const { return writing_ || !writes_.empty(); }
     bool has_users() const;
-    bool is_full() const { return retries_ > 0; }
+    bool is_full() const { return !wait_.why.is_ok(); }  // a write waits to be repeated
     bool is_stalled() const { return is_full() || longest_call() >= kStalledAfter; }
     bool is_slow() const { return stalls_.is_slow(loop_.now()); }
+    // The time since `began` that the disk is to blame for: none of it is from before the end of a
+    // shortage of descriptors or memory.
+    Nanos disk_time_since(Nanos began) const;
     void note_pause(Nanos pause) { stalls_.add(pause, loop_.now()); }  // of the whole process
     IoWorkers& workers() { return *workers_; }
 
@@ -99,7 +102,12 @@ private:
         std::vector<Task> done;
 
         bool write_next();
-        bool undo_lack_of_space();  // true: the last write is to be repeated
+        bool lacks_space() const;
+    };
+    struct Wait {  // of a write that is to be repeated
+        Status why = {};
+        int retries = 0;           // for lack of space
+        Nanos shortage_ended = 0;  // the last one
     };
     using JobPtr = std::shared_ptr<Job>;
 
@@ -109,6 +117,7 @@ private:
     void continue_writes();
     Status give_up();
     void finish_writes();
+    void repeat_last_write();
     Read take_read();
     void start_reads();
     void start_turns();
@@ -125,7 +134,7 @@ private:
     std::deque<Entry> writes_;
     uint64_t write_bytes_ = 0;
     bool scheduled_ = false;
-    int retries_ = 0;  // of a write that lacks space
+    Wait wait_;
     JobPtr writing_;
     FairQueue<Read> reads_;
     std::vector<Read> turn_reads_;  // have waited for their turn already

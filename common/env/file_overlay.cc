@@ -34,6 +34,7 @@ bool FileOverlay::Fetched::step(File& file) {
     const bool careful = read < careful_until;
     const uint64_t length = std::min(careful ? kSector : kFetchStep, data.size() - read);
     const auto got = file.read_at(offset + read, data.mutable_view().subspan(read, length));
+    if (got.code() == Errc::nomem) return true;  // says nothing about the sector
     if (!got && !careful) {
         careful_until = read + length;
         return true;

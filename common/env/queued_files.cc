@@ -30,7 +30,8 @@ auto QueuedFiles::call_now(Call call) -> decltype(call()) {
     const auto result = std::make_shared<decltype(call())>(Status(Errc::io));
     LFS_TRY(queue_.run_now([result, call = std::move(call)] {
         *result = call();
-        return false;
+        // Only the loop can free a descriptor, so that shortage is left to the caller.
+        return result->code() == Errc::nomem;
     }));
     return std::move(*result);
 }

@@ -2,11 +2,13 @@
 #include "chunkd/store/chunks/health.h"
 
 #include "common/base/log.h"
+#include "common/env/shortage.h"
 
 namespace lumeofs::store {
 
 Status Health::check(const Status& status) {
     if (status.code() == Errc::corrupt || status.code() == Errc::nospc) return status;
+    if (is_shortage(status.code())) return Status(Errc::busy, status.text());
     return require(status);
 }
 
@@ -21,8 +23,14 @@ void Health::note_stalled(bool stalled) {
     stalled_ = stalled;
 }
 
-void Health::note_full() {
-    LFS_LOG(error, "disk {} ({}): writes wait until its file system has free space", disk_, dir_);
+void Health::note_waiting(const Status& why) {
+    LFS_LOG(error,
+            "disk {} ({}): writes wait until {}",
+            disk_,
+            dir_,
+            is_shortage(why.code())
+                ? "this process has free file descriptors and memory: " + why.to_string()
+                : "its file system has free space");
     stalled_ = true;
 }
 

@@ -27,14 +27,14 @@ public:
     Status error() const { return Status(Errc::io, dir_ + " was taken offline: " + reason_); }
 
     // Work on the disk ended with `status`, which is passed on. Errors take the disk out; for
-    // check() `corrupt` and `nospc` are none.
+    // check() `corrupt` and `nospc` are none, and a shortage of the process becomes `busy`.
     Status check(const Status& status);
     Status require(const Status& status);
     void take_out(DiskState state, const Status& why);
     void close();  // as take_out(), on request
     bool is_closed() const { return closed_; }
     void note_stalled(bool stalled);  // logs the start of a stall
-    void note_full();
+    void note_waiting(const Status& why);
 
     DiskIo reads, writes;
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "common/base/log.h"
+#include "common/env/shortage.h"
 
 namespace lumeofs::store {
 namespace {
@@ -112,23 +113,23 @@ Status CheckpointSchedule::now() {
         status = checkpoint->carry_some(4 * kPieceBlocks, &done);
     }
     LFS_TRY(ended(status.is_ok() ? checkpoint->finish() : status));
-    return files_.block();
+    return health_.check(files_.block());
 }
 
-// No space for the index is no reason to stop: what is carried home stays there, the log is not
-// cut, and the next try comes later.
+// No space or descriptor for the index is no reason to stop: what is carried home stays there, the
+// log is not cut, and the next try comes later.
 Status CheckpointSchedule::ended(const Status& status) {
     if (status.is_ok()) {
         age_timer_.stop();
         ++stats_.checkpoints;
         return status;
     }
-    if (status.code() != Errc::nospc) return health_.require(status);
+    if (status.code() != Errc::nospc && !is_shortage(status.code())) return health_.require(status);
     if (loop_.now() >= not_before_) {
-        LFS_LOG(warn, "disk {}: no space for a checkpoint: {}", health_.disk(), status.to_string());
+        LFS_LOG(warn, "disk {}: a checkpoint is postponed: {}", health_.disk(), status.to_string());
         not_before_ = loop_.now() + kSecond;
     }
-    return status;
+    return health_.check(status);
 }
 
 void CheckpointSchedule::stop() {

@@ -81,7 +81,7 @@ void Disk::discard(ChunkId chunk, const Task& done) {
     if (!prefetch_.prepare({chunk, 0, 0, Access::Use::tables, IoPriority::user}, retry)) return;
     const Status status = remove(chunk, [done](const Status&) { done(); });
     if (status.is_ok()) return;
-    loop_.after(status.code() == Errc::nospc ? kSecond : 0, retry);
+    loop_.after(status.code() == Errc::nospc || status.code() == Errc::busy ? kSecond : 0, retry);
 }
 
 void Disk::discard_all(std::set<ChunkId> chunks) {

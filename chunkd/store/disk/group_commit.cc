@@ -105,7 +105,7 @@ Status GroupCommit::flush() {
 }
 
 void GroupCommit::synced(uint64_t batch, Nanos began) {
-    const Nanos took = loop_.now() - began;
+    const Nanos took = queue_.disk_time_since(began);
     health_.writes.times.add(took, loop_.now());
     stats_.sync_nanos += static_cast<uint64_t>(took);
     stats_.sync_nanos_max = std::max(stats_.sync_nanos_max, static_cast<uint64_t>(took));

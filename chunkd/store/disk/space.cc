@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "common/env/shortage.h"
 
 namespace lumeofs::store {
 namespace {
@@ -71,6 +72,7 @@ void Space::note(const Result<DiskSpace>& sampled) {
         taken_ = taken();
         return silent_since_.reset();
     }
+    if (is_shortage(sampled.code())) return;
     if (!silent_since_) silent_since_ = now;
     if (sampled.code() == Errc::noent || now - *silent_since_ >= kPatience) {
         loop_.post([this, why = sampled.status()] { health_.take_out(DiskState::failed, why); });

@@ -151,5 +151,53 @@ TEST_CASE("a disk keeps its free space and can grow while space queries fail") {
     CHECK(f.put(kA, bytes.size(), bytes).is_ok());
 }
 
+TEST_CASE("a shortage of descriptors or memory at any call fails no disk and no block") {
+    Quiet quiet;
+    using sim::DiskOp;
+    const std::pair<DiskOp, Errc> faults[] = {{DiskOp::create, Errc::mfile},
+                                              {DiskOp::sync_dir, Errc::nfile},
+                                              {DiskOp::read, Errc::nomem},
+                                              {DiskOp::write, Errc::nomem},
+                                              {DiskOp::allocate, Errc::nomem},
+                                              {DiskOp::space, Errc::nomem}};
+    for (const auto& fault : faults) {
+        for (uint64_t after = 0; after < short_or_long(3, 40); ++after) {
+            CAPTURE(static_cast<int>(fault.first));
+            CAPTURE(after);
+            Trace f;
+            REQUIRE(f.open().is_ok());
+            f.disk.inject({fault.first, "/one", fault.second, after, 15});
+            f.run();
+            f.check();
+            f.loop.run_for(20 * kSecond);
+            for (const DiskInfo& disk : f.store->disks()) REQUIRE(disk.state == DiskState::ok);
+            f.disk.clear_faults();
+            f.run();
+            CHECK((f.known.size() == 4 && f.maybe.empty()));
+            REQUIRE(f.power_cycle(after).is_ok());
+            f.check();
+        }
+    }
+}
+
+TEST_CASE("a disk outlasts a long shortage of descriptors, also at the start") {
+    Quiet quiet;
+    StoreFixture f;
+    REQUIRE(f.open().is_ok());
+    REQUIRE(f.create(kA).is_ok());
+    f.disk.inject({sim::DiskOp::sync_dir, "", Errc::mfile, 0, 1'000});  // one a second
+    const Bytes data = pattern(100'000, 1);
+    const Nanos began = f.loop.now();
+    REQUIRE(f.put(kA, 0, data).is_ok());
+    CHECK(f.loop.now() - began > 15 * kMinute);
+    CHECK(*f.get(kA, 0, data.size()) == data);
+    CHECK((f.store->disk_p99() < kSecond && !f.store->disks()[0].slow));
+
+    StoreFixture two(two_disks());
+    REQUIRE(two.open().is_ok());
+    two.disk.inject({sim::DiskOp::sync_dir, "/one/wal", Errc::mfile});
+    CHECK(two.reopen().code() == Errc::mfile);
+}
+
 }  // namespace
 }  // namespace lumeofs::store
