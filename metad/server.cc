@@ -9,6 +9,7 @@
 #include "common/base/log.h"
 #include "common/base/words.h"
 #include "common/env/guarded_files.h"
+#include "common/env/shortage.h"
 #include "common/wire/frame.h"
 #include "common/wire/method.h"
 #include "metad/idle_probe.h"
@@ -23,6 +24,12 @@ constexpr Nanos kCheckpointEvery = 2 * kSecond;
 constexpr Nanos kLookForVipEvery = 200 * kMillisecond;
 // Two WALs of a checkpoint, two segments of the Raft log; of a small disk a quarter.
 constexpr uint64_t kKeptBytes = 2 * kCheckpointBytes + 2 * kRaftSegmentBytes;
+
+// Accepting a connection needs what opening a file needs. Unlike a failed accept, this test also
+// works on a follower, to which nobody connects.
+bool is_short_of_resources(FileSystem& fs, const std::string& data_dir) {
+    return is_shortage(fs.open(data_dir + "/raft/identity", {.read_only = true}).code());
+}
 
 Json describe_encryption(const EncryptionGate& gate, const std::string& data_dir) {
     const std::vector<std::string>& places = gate.plain_places();
@@ -213,6 +220,8 @@ Status MetadServer::start(const std::function<void()>& free_port) {
         if (status.is_ok()) status = probe->tick(state().applied().value);
         if (!status.is_ok()) return env_.on_failure(status);
         use_disk();
+        if (is_short_of_resources(env_.fs, config_.data_dir))
+            for_each_replica([](Replica& one) { one.raft().note_cannot_accept(); });
         first_->admin().here().history_trouble = history_.retry();
         env_.transport.keep_clients_straight(!service().update_exports().empty());
         for_each_replica([this](Replica& one) { one.checkpoint_if_due(disk_); });

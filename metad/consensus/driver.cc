@@ -396,6 +396,7 @@ Sender RaftDriver::own_sender(NodeId to) const {
     if (!group_.has_log()) sender.peers = group_.checksum_of_peers();
     if (!own.cluster) sender.cluster = own.known;
     sender.disk_full = group_.disk_full(options_.node);
+    sender.cannot_accept = group_.cannot_accept(options_.node);
     sender.start = storage_->start;
     if (const Witness* known = others_.find(to)) sender.seen = *known;
     if (is_replaced(to)) sender.seen = no_life_after(group_.heard(to)->disk);

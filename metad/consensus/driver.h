@@ -145,6 +145,9 @@ public:
 
     // Of this node; the others hear of it. A leader hands over to one that has room, if any has.
     void set_disk_full(bool full);
+    // Called every few seconds while this node cannot accept connections; the others hear of it.
+    // A leader hands over to one that can, if there is any.
+    void note_cannot_accept();
 
     // False: its database is lost, and its log begins later.
     bool has_state() const { return !raft_.lacks_state(); }

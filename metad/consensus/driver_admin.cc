@@ -8,6 +8,13 @@
 namespace lumeofs::consensus {
 namespace {
 
+constexpr Nanos kUnfitAfterShortage = 3 * kSecond;
+constexpr Nanos kUnfitAfterLeading = 10 * kMinute;
+
+std::string shortage_text(NodeId node) {
+    return metad_name(node) + " has recently lacked file descriptors or memory for new connections";
+}
+
 RaftRole role_of(raft::Role role, bool learner) {
     switch (role) {
         case raft::Role::leader: return RaftRole::leader;
@@ -46,6 +53,8 @@ void RaftDriver::order(const GroupOrder& order, GroupAnswer done) {
             Status(Errc::conflict,
                    metad_name(node) + " cannot lead: it is not a voter, or does not respond"));
     }
+    if (options_.group != 0 && group_.cannot_accept(node))  // or the volume would move back
+        return done(Status(Errc::conflict, shortage_text(node)));
     const Status begun = transfer_leadership(node);
     done(begun.is_ok() ? Result(std::string("leadership is being transferred")) : begun);
 }
@@ -72,7 +81,9 @@ void RaftDriver::note_leader() {
 
 Status RaftDriver::transfer_leadership(NodeId target) {
     if (!running_) return Status(Errc::unavailable, "consensus has stopped");
-    if (!target) target = group_.successor(raft_.status().followers, false);
+    for (const bool with_room : {true, false}) {
+        if (!target) target = group_.successor(raft_.status().followers, with_room);
+    }
     if (!target) return Status(Errc::unavailable, "no other server can lead now");
     const Errc code = raft_.step(raft::TransferLeadership{target})->code;
     return code == Errc::ok ? Status() : Status(code, "cannot transfer leadership now");
@@ -98,6 +109,18 @@ void RaftDriver::set_disk_full(bool full) {
     if (!next) return;
     LFS_LOG(warn, "the disk is full: metad {} is to lead, which has room", next.value);
     ignore(transfer_leadership(next), "tried again when the disk is measured next");
+}
+
+// The clients' connections may be the cause, and they follow the leader. So a former leader stays
+// unfit long after they have left it, or the leadership would circle.
+void RaftDriver::note_cannot_accept() {
+    const bool has_lasted = group_.cannot_accept(options_.node);
+    const bool must_go = has_lasted && ready_;
+    group_.note_cannot_accept(must_go ? kUnfitAfterLeading : kUnfitAfterShortage);
+    const NodeId next = must_go ? group_.successor(raft_.status().followers, true) : NodeId{};
+    if (!next) return;
+    LFS_LOG(warn, "cannot accept connections: handing the leadership to {}", metad_name(next));
+    ignore(transfer_leadership(next), "tried again with the next call");
 }
 
 Result<std::vector<raft::Entry>> RaftDriver::load_entries(LogIndex first,
@@ -168,6 +191,13 @@ std::string RaftDriver::trouble() const {
     if (const raft::Member* awaited = group_.awaited()) {
         return fmt::format("the cluster becomes available when metad {} has joined",
                            awaited->id.value);
+    }
+    for (const raft::Member& member : group_.membership().members) {
+        const bool is_heard = member.id == options_.node || group_.answers(member);
+        if (ready_ && is_heard && group_.cannot_accept(member.id)) {
+            return shortage_text(member.id) +
+                   ": raise its limit of open files (LimitNOFILE), or restart it";
+        }
     }
     return leader() ? who_has_no_vote(group_, options_.is_retired) : group_.no_leader();
 }

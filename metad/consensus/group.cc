@@ -41,7 +41,8 @@ bool Group::introduced(const Sender& sender) {
              sender.found,
              sender.address,
              loop_.now(),
-             sender.detached};
+             sender.detached,
+             sender.cannot_accept};
     return other_disk;
 }
 
@@ -97,6 +98,16 @@ bool Group::disk_full(NodeId node) const {
     return said != nullptr && said->disk_full;
 }
 
+void Group::note_cannot_accept(Nanos duration) {
+    cannot_accept_until_ = std::max(cannot_accept_until_, loop_.now() + duration);
+}
+
+bool Group::cannot_accept(NodeId node) const {
+    if (node == own_.node) return loop_.now() < cannot_accept_until_;
+    const Introduction* said = heard(node);
+    return said != nullptr && said->cannot_accept;
+}
+
 bool Group::has_room() const {
     const std::vector<NodeId> voters = membership_.voters();
     const auto full = std::count_if(
@@ -111,7 +122,8 @@ NodeId Group::successor(const std::vector<raft::FollowerStatus>& followers, bool
         const raft::Member* member = find(follower.id);
         const bool votes = member != nullptr && member->role == raft::MemberRole::voter;
         if (!votes || !answers(*member) || heard(member->id)->lacks_state) continue;
-        if ((with_room && disk_full(member->id)) || (best && follower.match <= furthest)) continue;
+        if (with_room && (disk_full(member->id) || cannot_accept(member->id))) continue;
+        if (best && follower.match <= furthest) continue;
         best = member->id;
         furthest = follower.match;
     }

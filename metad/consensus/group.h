@@ -29,6 +29,7 @@ struct Introduction {
     std::string address;
     Nanos at = 0;           // when
     bool detached = false;  // from group 0
+    bool cannot_accept = false;
 };
 using Introductions = std::map<NodeId, Introduction>;
 
@@ -88,10 +89,13 @@ public:
 
     void set_disk_full(bool full) { disk_full_ = full; }
     bool disk_full(NodeId node) const;
+    // This metad counts as unable to accept connections for so long, or longer if it did already.
+    void note_cannot_accept(Nanos duration);
+    bool cannot_accept(NodeId node) const;
     // The voters whose disks have room are a majority.
     bool has_room() const;
     // The metad to lead in the place of this one: the furthest voter that is there, has a state
-    // and, if asked for, room. 0: nobody.
+    // and, if asked for, room on its disk and for connections. 0: nobody.
     NodeId successor(const std::vector<raft::FollowerStatus>& followers, bool with_room) const;
 
     // For people: who was not heard for so long; what only they can mend, "" if there is nothing;
@@ -112,6 +116,7 @@ private:
     // Of a leader: each member's last response, or when one was first expected.
     std::map<std::pair<NodeId, raft::Uuid>, Nanos> responded_at_;
     bool disk_full_ = false;
+    Nanos cannot_accept_until_ = INT64_MIN;
 };
 
 }  // namespace lumeofs::consensus

@@ -222,6 +222,7 @@ EncodedFrame encode_batch(const Sender& sender,
     out.add_stable_term(sender.stable_term.value);
     out.add_member(sender.member);
     out.add_detached(sender.detached);
+    out.add_cannot_accept(sender.cannot_accept);
     out.add_others(others);
     out.add_moved(moved);
     out.add_to(to.value);
@@ -248,6 +249,7 @@ Result<DecodedBatch> decode_batch(View body, View payload) {
     batch.sender.stable_term = Term{in->stable_term()};
     batch.sender.member = in->member();
     batch.sender.detached = in->detached();
+    batch.sender.cannot_accept = in->cannot_accept();
     batch.sender.found = unpack(in->found());
     batch.sender.right = unpack(in->right());
     const Uuid to_disk = unpack(in->to_disk());

@@ -31,18 +31,19 @@ struct Sender {
     std::string address;  // in batches only, as what follows
     uint64_t peers = 0;   // has no log: checksum of the list of peers in its configuration
     bool disk_full = false;
-    LogIndex wants_state = {};  // not 0: it has a log, but no state that the log goes on from
-    bool in_vain = false;       // it waits for answers of the receiver, who may be unable to send
-    Witness start = {};         // its disk, when its present life began (witness.h)
-    Witness seen = {};          // what it remembers of the receiver's
-    LogIndex stable = {};       // up to where its log is on its disk
-    Term stable_term = {};      // of that entry; only of one that is no member
-    bool member = false;        // its log names its disk: it may have voted under that name
-    Finding found = {};         // what it found when the states were compared last (comparison.h)
-    Finding right = {};         // what a majority found then, if it knows
-    Witnesses others = {};      // in introductions: what it remembers of the members' disks
-    bool detached = false;      // in a volume: it knows no leader of group 0
-    Addresses moved = {};       // in introductions: see PeerLinks::moved()
+    LogIndex wants_state = {};   // not 0: it has a log, but no state that the log goes on from
+    bool in_vain = false;        // it waits for answers of the receiver, who may be unable to send
+    Witness start = {};          // its disk, when its present life began (witness.h)
+    Witness seen = {};           // what it remembers of the receiver's
+    LogIndex stable = {};        // up to where its log is on its disk
+    Term stable_term = {};       // of that entry; only of one that is no member
+    bool member = false;         // its log names its disk: it may have voted under that name
+    Finding found = {};          // what it found when the states were compared last (comparison.h)
+    Finding right = {};          // what a majority found then, if it knows
+    Witnesses others = {};       // in introductions: what it remembers of the members' disks
+    bool detached = false;       // in a volume: it knows no leader of group 0
+    Addresses moved = {};        // in introductions: see PeerLinks::moved()
+    bool cannot_accept = false;  // see RaftDriver::set_can_accept()
 };
 
 struct EncodedFrame {

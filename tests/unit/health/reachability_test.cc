@@ -74,5 +74,43 @@ TEST_CASE("a node's record marks the disk that the status calls slow") {
     CHECK(site.eventually(is_slow));
 }
 
+void exhaust_descriptors(Site& site, size_t metad) {
+    site.servers().metad(metad).disk->inject({sim::DiskOp::read, "/raft/identity", Errc::mfile});
+}
+
+// Counts the changes of leader. `each_second` gets the current one.
+size_t count_handovers(Site& site, int seconds, const std::function<void(size_t)>& each_second) {
+    size_t changes = 0;
+    for (size_t leader = site.leader(); seconds-- > 0; site.run_for(kSecond)) {
+        REQUIRE(site.eventually([&] { return site.leader() < 3; }));
+        changes += std::exchange(leader, site.leader()) != site.leader() ? 1 : 0;
+        each_second(leader);
+    }
+    return changes;
+}
+
+TEST_CASE("a leader without descriptors hands over to a metad that has some") {
+    Site site(3, 3);
+    const size_t first = site.leader(), second = (first + 1) % 3, third = (first + 2) % 3;
+    for (size_t i = 0; i < 3; ++i) exhaust_descriptors(site, i);
+    CHECK(count_handovers(site, 30, [](size_t) {}) == 0);
+    CHECK(site.reports("lacked file descriptors"));
+    site.servers().metad(third).disk->clear_faults();
+    CHECK(count_handovers(site, 30, [](size_t) {}) == 1);
+    CHECK(site.leader() == third);
+    for (const size_t i : {first, second}) site.servers().metad(i).disk->clear_faults();
+    site.run_for(10 * kMinute);
+    CHECK(!site.reports("METAD_"));
+}
+
+TEST_CASE("the leadership does not circle if each leader runs out of descriptors") {
+    Site site(3, 3);
+    const auto follow_leader = [&](size_t leader) {
+        for (size_t i = 0; i < 3; ++i) site.servers().metad(i).disk->clear_faults();
+        exhaust_descriptors(site, leader);
+    };
+    CHECK(count_handovers(site, 90, follow_leader) == 2);
+}
+
 }  // namespace
 }  // namespace lumeofs::client_test
