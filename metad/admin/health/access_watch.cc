@@ -48,6 +48,22 @@ std::vector<ExportFile> export_files(const Leader& leader,
     return files;
 }
 
+void ask_export_files(Leader& leader,
+                      Asker& asker,
+                      const std::map<std::string, Seen>& seen,
+                      const std::function<void(const std::vector<ExportFile>&)>& done) {
+    std::vector<std::string> addresses;
+    for (const ExportFile& file : export_files(leader, seen))
+        addresses.push_back(leader.cluster->address_of(file.metad));
+    if (addresses.empty()) return done({});
+    const auto answered = [&leader, done](const std::vector<ApiAnswer>& answers) {
+        std::map<std::string, Seen> now;
+        for (const ApiAnswer& one : answers) now[one.json["id"].text()].status.json = one.json;
+        done(export_files(leader, now));
+    };
+    asker.ask_all(addresses, {"GET", "/status"}, kRpcTimeout, leader.guarded(answered));
+}
+
 void record_former_metad(Leader& leader, NodeId metad) {
     const std::string address = leader.cluster->address_of(metad);
     if (address.empty() || !leader.settings.keys ||
@@ -74,11 +90,23 @@ std::vector<record::FormerMetad> former_metads_with_key(const Leader& leader) {
 void AccessWatch::tick(const std::map<std::string, Seen>& seen, const Facts* last_report) {
     if (is_saving_ || !leader_.format().has(Feature::export_table)) return;
     const auto stored = record::ExportTable::load(leader_.records());
+    if (follow_files(stored, export_files(leader_, seen)) == stored) return save({}, last_report);
+    is_saving_ = true;
+    const auto answered = [=, this, before = *leader_.settings.exports](const auto& files) {
+        is_saving_ = false;
+        // After a reload of this metad's file, the answers could bring back what it has deleted.
+        if (*leader_.settings.exports == before) save(files, last_report);
+    };
+    ask_export_files(leader_, asker_, seen, answered);
+}
+
+void AccessWatch::save(const std::vector<ExportFile>& files, const Facts* last_report) {
+    const auto stored = record::ExportTable::load(leader_.records());
     record::ExportTable table = stored;
     std::erase_if(table.files, [this](const auto& file) {
         return leader_.cluster->address_of(file.metad).empty();
     });
-    table = follow_files(std::move(table), export_files(leader_, seen));
+    table = follow_files(std::move(table), files);
     const bool differs = digest_of(table.rules) != digest_of(stored.rules);
     follow_volumes(table.rules, leader_.cluster->map());
     if (last_report && leader_.format().has(Feature::export_directories))

@@ -207,27 +207,30 @@ void remove_export(Office& at, const ApiRequest& request, const ApiDone& done) {
 
 void reset_exports(Office& at, const ApiRequest& request, const ApiDone& done) {
     at.health.report([=, &at](const Report& report) {
-        const auto files = export_files(at.leader, report.facts.seen);
         const auto facts = std::make_shared<const Facts>(report.facts);
-        const ExportEdit reset = [files, facts, &at](record::ExportTable& table) {
-            ExportRules before = table.rules;
-            if (are_files_binding(at)) {  // the rules stay, and only find their paths again
-                table = record::ExportTable::load(at.leader.records());
-            } else {
-                table = follow_files({table.version, at.here.service.file_exports()}, files);
-            }
-            // A volume's former name is resolved anew too: another volume may have it now.
-            for (ExportRule& rule : before) rule.former_volume.clear();
-            for (ExportRule& rule : table.rules) {
-                if (rule.former_volume.empty()) continue;
-                rule = {rule.network, rule.path, rule.read_only, rule.squash, rule.former_volume};
-            }
-            inherit_pins(table.rules, before);
-            if (at.leader.format().has(Feature::export_directories))
-                pin_rules(table.rules, *facts, Repin::moved);
-            return ok_status();
+        const auto reset_to = [=, &at](const std::vector<ExportFile>& files) {
+            const ExportEdit reset = [files, facts, &at](record::ExportTable& table) {
+                ExportRules before = table.rules;
+                if (are_files_binding(at)) {  // the rules stay, and only find their paths again
+                    table = record::ExportTable::load(at.leader.records());
+                } else {
+                    table = follow_files({table.version, at.here.service.file_exports()}, files);
+                }
+                // A volume's former name is resolved anew too: another volume may have it now.
+                for (ExportRule& rule : before) rule.former_volume.clear();
+                for (ExportRule& rule : table.rules) {
+                    if (rule.former_volume.empty()) continue;
+                    rule = {
+                        rule.network, rule.path, rule.read_only, rule.squash, rule.former_volume};
+                }
+                inherit_pins(table.rules, before);
+                if (at.leader.format().has(Feature::export_directories))
+                    pin_rules(table.rules, *facts, Repin::moved);
+                return ok_status();
+            };
+            change_exports(at, request, reset, done, false);
         };
-        change_exports(at, request, reset, done, false);
+        ask_export_files(at.leader, at.here.asker, facts->seen, reset_to);
     });
 }
 

@@ -132,6 +132,33 @@ TEST_CASE_FIXTURE(ThreeFiles, "export rules: invalid and risky changes are refus
     CHECK(!admits_under(1));
 }
 
+TEST_CASE_FIXTURE(ThreeFiles,
+                  "export rules: a poll of the files does not bring deleted ones back") {
+    const auto set_all = [this](const ExportRules& rules) {
+        for (size_t i = 0; i < 3; ++i) servers().metad(i).metad->set_exports(rules);
+    };
+    const auto has_rule = [this] {
+        return !order({"GET", "/exports"}).json["items"].items().empty();
+    };
+    bool resets = false;
+    SUBCASE("after a reload") {}
+    SUBCASE("after a reset") { resets = true; }
+    // The rounds drift against the poll, so that it falls into each part of one.
+    for (int round = 0; round < 25; ++round) {
+        CAPTURE(round);
+        set_all(kNearby);
+        run_for(resets ? 6 * kSecond : 900 * kMillisecond);
+        set_all({});
+        if (resets) REQUIRE(order({"POST", "/exports/reset", {{"anyway", true}}}).is_ok());
+        bool was_gone = resets;
+        for (int i = 0; i < 37; ++i, run_for(kSecond / 5)) {
+            REQUIRE(!(was_gone && has_rule()));
+            was_gone = !has_rule();
+        }
+        REQUIRE(was_gone);
+    }
+}
+
 TEST_CASE("export rules: without authentication, no command overrides the files") {
     Cluster open(1, 3);
     open.run_for(10 * kSecond);
