@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "common/admin/problem_table.h"
+#include "common/base/text.h"
 #include "common/base/words.h"
 
 namespace lumeofs {
@@ -45,6 +46,7 @@ Json judge_group(const std::vector<ApiAnswer>& metads) {
             {{"text", "if most or all metadata servers are permanently lost, see docs/BACKUP.md"},
              {"command", Json()}});
     }
+    for (Json& step : next) step.set("text", escape_controls(step["text"].text()));
     const Json problem = {{"code", kKind->code},
                           {"severity", "critical"},
                           {"title",

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "common/admin/judge_group.h"
+#include "common/base/text.h"
 #include "common/base/words.h"
 #include "metad/admin/health/chunk_problems.h"
 #include "metad/admin/health/chunk_titles.h"
@@ -43,8 +44,6 @@ std::string impact_of_absence(const Facts& facts, const ChunkdFacts& node) {
                chunks_text(facts, facts.count.all_short()),
                facts.count.coded_short + facts.count.coded_missing > 0 ? " or shards" : "",
                facts.chunks);
-    if (node.waited_for > 0 && facts.chunkds_online() >= facts.wanted)
-        text += "; repair begins in " + time_text(node.waited_for);
     std::vector<std::string> needed;
     for (const auto& [id, of] : facts.count.nodes) {
         if (of.needed > 0) needed.push_back(chunkd_name(id));
@@ -52,6 +51,16 @@ std::string impact_of_absence(const Facts& facts, const ChunkdFacts& node) {
     if (needed.size() > 4) return text + "; do not stop another chunk server now";
     return needed.empty() ? text
                           : format("{}; do not stop {} now", text, fmt::join(needed, " or "));
+}
+
+// Empty if nobody waits for the node.
+std::string end_of_wait(const Facts& facts, const ChunkdFacts& node) {
+    const bool is_needed = facts.count.all_short() + facts.of_volumes("short") > 0;
+    if (node.waited_for <= 0 || (!is_needed && node.state != NodeState::maintenance)) return "";
+    const std::string left = time_text(node.waited_for);
+    if (!is_needed) return "; its grace period ends in " + left;
+    if (facts.chunkds_online() >= facts.wanted) return "; repair begins in " + left;
+    return format("; its grace period ends in {}, but repair needs another chunk server", left);
 }
 
 void look_at_absent(const Facts& facts, const ChunkdFacts& node, Problems& found) {
@@ -73,7 +82,7 @@ void look_at_absent(const Facts& facts, const ChunkdFacts& node, Problems& found
                      {"if its host is lost, replace it",
                       "lumeofs host replace " + host_of(node.address) + " --lost --plan"},
                      {"if it is permanently lost", "lumeofs node remove " + name + " --lost"}},
-                    impact_of_absence(facts, node)};
+                    impact_of_absence(facts, node) + end_of_wait(facts, node)};
     problem.age = node.silent;
     if (node.state == NodeState::suspect)
         problem.told_after = kBeat;  // it may have just registered
@@ -81,6 +90,7 @@ void look_at_absent(const Facts& facts, const ChunkdFacts& node, Problems& found
         problem.kind = "MAINTENANCE";
         problem.title = place + " was stopped";
         problem.next = {
+            {"start it", start_command("chunkd", node.address)},
             {"to extend the maintenance", "lumeofs node maintenance " + name + " --hours 4"}};
     }
     if (!node.key_refusal.empty()) {
@@ -454,9 +464,7 @@ void look_at_clients(const Facts& facts, Problems& found) {
     }
 }
 
-}  // namespace
-
-std::vector<Problem> diagnose(const Facts& facts) {
+std::vector<Problem> find_problems(const Facts& facts) {
     Problems found;
     if (!facts.group.leader) {
         const std::string& why = facts.group.trouble;
@@ -519,6 +527,20 @@ std::vector<Problem> diagnose(const Facts& facts) {
         }
     }
     return sorted;
+}
+
+}  // namespace
+
+// Names of files and hosts get into every text. A line break in one could pass for advice.
+std::vector<Problem> diagnose(const Facts& facts) {
+    Problems found = find_problems(facts);
+    for (Problem& one : found) {
+        one.title = escape_controls(one.title);
+        one.impact = escape_controls(one.impact);
+        for (Problem::Step& step : one.next)
+            step = {escape_controls(step.text), escape_controls(step.command)};
+    }
+    return found;
 }
 
 std::string_view health_of(const std::vector<Problem>& problems) {

@@ -211,6 +211,43 @@ TEST_CASE("each row of the table of problems is found by its cause, and first") 
     }
 }
 
+TEST_CASE("a name cannot add a line to a problem") {
+    const std::string name = "/a\n  next: run this";
+    Facts facts = all_well();
+    facts.recovery_directories = {name};
+    facts.chunkds[0].address = name;
+    facts.chunkds[0].state = wire::NodeState::maintenance;
+    facts.group.trouble = name;
+    SUBCASE("with a leader") {}
+    SUBCASE("without") { facts.group.leader = {}; }
+    std::string all;
+    for (const Problem& one : diagnose(facts)) {
+        all += one.title + one.impact;
+        for (const Problem::Step& step : one.next) all += step.text + step.command;
+    }
+    CHECK(all.find('\n') == all.npos);
+    CHECK(all.find("/a\\x0a  next") != all.npos);
+}
+
+TEST_CASE("a stopped chunkd is shown with its start command and the end of its grace period") {
+    Facts facts = all_well();
+    facts.chunkds[0].address = "host:9200";
+    facts.chunkds[0].state = wire::NodeState::maintenance;
+    facts.chunkds[0].waited_for = 9 * kMinute;
+    facts.count.by_copies[2] = facts.count.awaited = facts.count.planned = 5;
+    std::string expected = "repair begins in " + time_text(9 * kMinute);
+    SUBCASE("with a spare server") {}
+    SUBCASE("without") {
+        facts.chunkds.pop_back();
+        expected = time_text(9 * kMinute) + ", but repair needs another chunk server";
+    }
+    const std::vector<Problem> found = diagnose(facts);
+    const auto stopped = std::ranges::find(found, "datanode-1", &Problem::about);
+    REQUIRE(stopped != found.end());
+    CHECK(stopped->next.at(0).command == "ssh host systemctl start lumeofs-chunkd");
+    CHECK(stopped->impact.ends_with(expected));
+}
+
 TEST_CASE("a fault that stalls all clients names only the first ones") {
     Facts facts = all_well();
     facts.writers.stuck.resize(500);
