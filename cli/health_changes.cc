@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "common/admin/problem_table.h"
+#include "common/base/text.h"
 
 namespace lumeofs::cli {
 namespace {
@@ -11,11 +12,6 @@ namespace {
 // One key for all causes, so that an outage is reported even if its symptoms alternate.
 constexpr const char* kOutageKey = "";
 constexpr std::string_view kStatusUnknown = "STATUS_UNKNOWN";
-
-// Notices are routine, but a dead gateway is an outage for the applications that use it.
-bool needs_attention(const Json& problem) {
-    return problem["severity"].text() != "info" || problem["code"].text() == "GATEWAY_DOWN";
-}
 
 Json status_unknown(const ApiAnswer& status) {
     const ProblemKind& kind =
@@ -25,7 +21,7 @@ Json status_unknown(const ApiAnswer& status) {
     const Json step = {{"text", kind.help}, {"command", Json()}};
     return {{"code", kind.code},
             {"severity", severity_name(kind.severity)},
-            {"title", "the status cannot be read: " + why},
+            {"title", "the status cannot be read: " + escape_controls(why)},
             {"impact", kind.impact},
             {"next", std::vector<Json>(1, step)}};
 }
@@ -43,6 +39,10 @@ std::map<std::string, Json> problems_by_key(const ApiAnswer& status) {
 }
 
 }  // namespace
+
+bool needs_attention(const Json& problem) {
+    return problem["severity"].text() != "info" || problem["code"].text() == "GATEWAY_DOWN";
+}
 
 void HealthChanges::observe(const ApiAnswer& status, Nanos now) {
     if (!started_) started_ = now;

@@ -15,6 +15,9 @@
 
 namespace lumeofs::cli {
 
+// False for a notice, which is routine. A dead gateway is an outage for those who use it.
+bool needs_attention(const Json& problem);
+
 class HealthChanges {
 public:
     explicit HealthChanges(Nanos delay) : delay_(delay) {}

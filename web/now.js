@@ -8,15 +8,20 @@ import { plots } from "./plots.js";
 import { memberTable } from "./tables.js";
 import { count, share, size, span, whole } from "./words.js";
 
-function figures({ capacity, metads, chunkds, raft, clients, data, trash, snapshots }) {
+function figures({ capacity, metads, chunkds, raft, clients, data, trash, snapshots, s3_gateways }) {
   const small = (text) => h("div.small", text);
   const stored = size(data.allocated_bytes ?? data.bytes);
   const kept = trash.files + snapshots > 0;
+  const gateways = s3_gateways ?? [];
+  const stopped = gateways.filter((one) => one.state === "stopped").length;
   return h("div.tiles",
     tile("Metadata servers", share(metads),
       small(`${raft.leader_id} has led for ${span(raft.leads_seconds)}`)),
     tile("Chunk servers", share(chunkds),
       small(`hold ${count(data.chunks, "chunk")}`)),
+    gateways.length > 0 && tile("S3 gateways",
+      share({ online: gateways.filter((one) => one.online).length, total: gateways.length }),
+      small(stopped ? `${stopped} stopped` : "none stopped")),
     tile("Clients", whole(clients.total),
       small(clients.waiting ? `${clients.waiting} blocking others` : "none blocking others")),
     tile("Stored", stored,

@@ -10,11 +10,13 @@
 #include "cli/encryption.h"
 #include "cli/ops/ops.h"
 #include "cli/ops/safeguards.h"
+#include "cli/process.h"
 
 namespace lumeofs::cli {
 namespace {
 
-constexpr double kSlowSyncMs = 250;  // a quarter of the time after which metads elect
+constexpr double kSlowSyncMs = 250;   // a quarter of the time after which metads elect
+constexpr int kTriesWhenRefused = 4;  // a new server refuses keys until it has heard the leader
 constexpr std::string_view kAdvice = "advice";
 
 struct Visit {
@@ -36,28 +38,59 @@ struct Visit {
     }
 };
 
-void try_links(Call& call, Visit& visit) {
-    for (const Json& target : visit.nodes) {
-        const std::string address = target["address"].text();
-        const auto tried = call.admin().ask_all(addresses_of(visit.nodes),
-                                                {"GET", "/debug/link", {{"address", address}}});
-        visit.links += tried.size() - 1;
+// Asks again while a server answers and refuses.
+std::vector<ApiAnswer> ask_patiently(Call& call,
+                                     const std::vector<std::string>& addresses,
+                                     const ApiRequest& request,
+                                     bool (*is_refusal)(const ApiAnswer&)) {
+    for (int tries = 1;; ++tries) {
+        std::vector<ApiAnswer> answers = call.admin().ask_all(addresses, request);
+        if (tries == kTriesWhenRefused || std::ranges::none_of(answers, is_refusal)) return answers;
+        look_again_later(kSecond);
+    }
+}
+
+bool is_link_refused(const ApiAnswer& tried) {
+    return tried.is_ok() && !tried.json["reached"].flag() && !tried.json["no_answer"].flag();
+}
+
+bool is_status_refused(const ApiAnswer& answer) {
+    return !answer.is_ok() && answer.error_code() != "unreachable";
+}
+
+// Only a server that gives no answer at all can be behind a firewall.
+void try_links_to(Call& call, const Json& target, Visit& visit) {
+    const std::string address = target["address"].text();
+    const auto tried = ask_patiently(call,
+                                     addresses_of(visit.nodes),
+                                     {"GET", "/debug/link", {{"address", address}}},
+                                     is_link_refused);
+    visit.links += tried.size() - 1;
+    for (const bool refused : {false, true}) {
         std::vector<std::string> failed;
         std::string why;
         for (size_t i = 0; i < tried.size(); ++i) {
             if (!tried[i].is_ok() || tried[i].json["reached"].flag()) continue;
+            if (is_link_refused(tried[i]) != refused) continue;
             failed.push_back(visit.nodes[i]["id"].text());
             why = tried[i].json["why"].text();
         }
         if (failed.empty()) continue;
+        const std::string title = format("{} cannot {} {} at {}: {}",
+                                         fmt::join(failed, ", "),
+                                         refused ? "connect to" : "reach",
+                                         target["id"].text(),
+                                         address,
+                                         why);
+        const char* impact = "Traffic between them is relayed or blocked.";
+        if (refused) {
+            visit.find("LINK_BROKEN", title, impact, "see the logs of these servers");
+            continue;
+        }
         visit.find("LINK_BROKEN",
-                   format("{} cannot reach {} at {}: {}",
-                          fmt::join(failed, ", "),
-                          target["id"].text(),
-                          address,
-                          why),
-                   "Traffic between them is relayed or blocked.",
-                   "check the routes and open the port",
+                   title,
+                   impact,
+                   "check the routes; if a firewall is the cause, open the port",
                    format("ssh {} firewall-cmd --add-port={}/tcp",
                           host_of(address),
                           lumeofs::port_of(address)));
@@ -220,21 +253,26 @@ int doctor(Call& call) {
         visit.findings = judge_group(metads)["problems"].items();
         for (const ApiAnswer& metad : metads) known.push_back(metad.json);
     }
-    auto own = call.admin().ask_all(addresses_of(known), {"GET", "/status"});
+    auto own = ask_patiently(call, addresses_of(known), {"GET", "/status"}, is_status_refused);
     for (size_t i = 0; i < known.size(); ++i) {
         if (own[i].is_ok()) {
             own[i].json.set("zone", known[i]["zone"]);
             own[i].json.set("placement_host", known[i]["placement_host"]);
             visit.nodes.push_back(own[i].json.set("address", known[i]["address"]));
         } else if (known[i]["state"].text() == "online") {
-            visit.find(
-                "LINK_BROKEN",
-                format("this host cannot reach {}: {}", known[i]["id"].text(), own[i].error_text()),
-                "Traffic from mounts on this host is relayed or blocked.",
-                "check the routes and open the port");
+            const bool refused = is_status_refused(own[i]);
+            visit.find("LINK_BROKEN",
+                       format("this host cannot {} {}: {}",
+                              refused ? "query" : "reach",
+                              known[i]["id"].text(),
+                              own[i].error_text()),
+                       refused ? "The server has answered, but was not checked."
+                               : "Traffic from mounts on this host is relayed or blocked.",
+                       refused ? "see its log"
+                               : "check the routes; if a firewall is the cause, open the port");
         }
     }
-    try_links(call, visit);
+    for (const Json& target : visit.nodes) try_links_to(call, target, visit);
     probe_disks(call, visit);
     look_at_disks(visit);
     for (const Json& one : encryption_findings(visit.nodes)) visit.findings.push_back(one);

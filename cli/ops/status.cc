@@ -4,6 +4,7 @@
 
 #include "cli/dev_advice.h"
 #include "cli/encryption.h"
+#include "cli/health_changes.h"
 #include "cli/ops/ops.h"
 #include "cli/process.h"
 #include "common/admin/problem_table.h"
@@ -134,7 +135,13 @@ std::string status_text(const Json& status) {
 int tell_nagios(const ApiAnswer& answer) {
     constexpr const char* kLevels[] = {"OK", "WARNING", "CRITICAL", "UNKNOWN"};
     const std::string health = answer.json["health"].text();
-    const int level = !answer.is_ok() ? 3 : health == "healthy" ? 0 : health == "degraded" ? 1 : 2;
+    const bool warns = std::ranges::any_of(answer.json["problems"].items(), [](const Json& one) {
+        return needs_attention(one) && one["muted_until_at"].is_null();
+    });
+    const int level = !answer.is_ok()        ? 3
+                      : health == "healthy"  ? int{warns}
+                      : health == "degraded" ? 1
+                                             : 2;
     std::string line = answer.is_ok() ? health : answer.error_text();
     for (const Json& one : answer.json["problems"].items()) line += "; " + one["title"].text();
     print(format("LUMEOFS {} - {}\n", kLevels[level], printable(line)));

@@ -34,6 +34,7 @@ void try_link(Loop& loop, Transport& transport, const ApiRequest& request, const
         done({200,
               {{"reached", link.is_ok()},
                {"why", link ? Json() : Json(link.status().to_string())},
+               {"no_answer", link.code() == Errc::timeout || link.code() == Errc::disconnected},
                {"duration_ms", as_ms(loop.now() - began)}}});
     };
     transport.connect(address, hello, began + kRpcTimeout, std::move(dialled));

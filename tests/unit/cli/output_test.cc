@@ -89,6 +89,37 @@ TEST_CASE("output: file info names the layout of each chunk") {
     CHECK(metad.printed("datanode-3(parity)"));
 }
 
+TEST_CASE("output: doctor suspects a firewall only if a server gives no answer") {
+    ScriptedMetad metad;
+    metad.reply("GET /nodes", R"({"items": [{"address": ")" + metad.address + R"("}]})");
+    metad.reply("GET /status", "{}");
+    metad.reply("GET /cluster/health", R"({"problems": []})");
+    bool no_answer = false;
+    int failures = INT_MAX;
+    SUBCASE("it is silent") { no_answer = true; }
+    SUBCASE("it refuses") {}
+    SUBCASE("it has just joined") { failures = 1; }
+    metad.serve("GET /debug/link address", [=, tries = std::make_shared<int>()](const Json&) {
+        return ApiAnswer{200, {{"reached", ++*tries > failures}, {"no_answer", no_answer}}};
+    });
+    CHECK(metad.run(doctor) == (failures == 1 ? 0 : 1));
+    CHECK(metad.printed("LINK_BROKEN") == (failures != 1));
+    CHECK(metad.printed("firewall") == no_answer);
+}
+
+TEST_CASE("output: status --nagios warns of a dead gateway, but not of other notices") {
+    ScriptedMetad metad;
+    Json problem = {{"code", "GATEWAY_DOWN"}, {"severity", "info"}};
+    int level = 0;
+    SUBCASE("a gateway") { level = 1; }
+    SUBCASE("muted") { problem.set("muted_until_at", "tomorrow"); }
+    SUBCASE("another notice") { problem.set("code", "MAINTENANCE"); }
+    metad.reply("GET /cluster/status",
+                R"({"health": "healthy", "problems": [)" + problem.compact() + "]}");
+    CHECK(metad.run(show_status, {{"nagios", true}}) == level);
+    CHECK(metad.printed(level == 0 ? "LUMEOFS OK" : "LUMEOFS WARNING"));
+}
+
 TEST_CASE("output: doctor fails for a problem, but not for advice or a muted problem") {
     ScriptedMetad metad;
     metad.reply("GET /nodes", R"({"items": [{"address": ")" + metad.address + R"("}]})");
