@@ -252,6 +252,7 @@ Status HostReplacement::check_risks() const {
 Status HostReplacement::save_journal() const {
     PosixFileSystem fs;
     const std::string text = journal_.indented() + "\n";
+    LFS_TRY(make_directories(parent_dir(kReplacementJournal)));
     return replace_file(fs, kReplacementJournal, as_view(text));
 }
 
