@@ -17,8 +17,8 @@
 #include "cli/owners.h"
 #include "cli/process.h"
 #include "cli/removal.h"
-#include "cli/tree_copy.h"
-#include "common/base/checksum.h"
+#include "cli/stream_sum.h"
+#include "cli/tree_compare.h"
 #include "common/base/inode_flags.h"
 #include "common/base/text.h"
 
@@ -36,43 +36,8 @@ std::string words_of(const Status& error) {
 }
 using client::RemoteFs;
 
-struct FileCloser {
-    void operator()(FILE* file) const { std::fclose(file); }
-};
-using LocalFile = std::unique_ptr<FILE, FileCloser>;
-
-// A sum over a stream, the same however it comes in pieces: XXH3 of each full piece, seeded with
-// the sum so far.
-class Sum {
-public:
-    void add(View bytes) {
-        while (!bytes.empty()) {
-            const size_t count = std::min(bytes.size(), kTransferPiece - piece_.size());
-            piece_.insert(
-                piece_.end(), bytes.begin(), bytes.begin() + static_cast<ptrdiff_t>(count));
-            bytes = bytes.subspan(count);
-            size_ += count;
-            if (piece_.size() == kTransferPiece) close_piece();
-        }
-    }
-    uint64_t result() {
-        if (!piece_.empty()) close_piece();
-        return sum_;
-    }
-    uint64_t size() const { return size_; }
-
-private:
-    void close_piece() {
-        sum_ = checksum_seeded(piece_, sum_);
-        piece_.clear();
-    }
-
-    Bytes piece_;
-    uint64_t sum_ = 0, size_ = 0;
-};
-
 // Counts what is done, and shows it on a terminal.
-class Report final : public CopyObserver {
+class Report final : public CompareObserver {
 public:
     explicit Report(const char* verb) : verb_(verb), shown_(isatty(2) == 1), start_(time_now()) {}
 
@@ -102,9 +67,7 @@ public:
     void copied(uint64_t hole, View data) override {
         bytes_done(hole + data.size());
         if (summed_.empty()) return;
-        const Bytes zeros(std::min<uint64_t>(hole, kTransferPiece));
-        for (uint64_t at = 0; at < hole; at += zeros.size())
-            sum_.add(View(zeros).first(std::min<uint64_t>(hole - at, zeros.size())));
+        sum_.add_zeros(hole);
         sum_.add(data);
     }
     void failed(const std::string& path, const Status& why) override {
@@ -112,7 +75,7 @@ public:
     }
     // The copy is of this one file.
     void show_checksum_of(const std::string& path) { summed_ = path; }
-    void problem(const std::string& text) { problems_.push_back(text); }
+    void problem(const std::string& text) override { problems_.push_back(text); }
 
     uint64_t file_count() const { return files_; }
 
@@ -156,30 +119,13 @@ private:
     const Nanos start_;
     Nanos last_shown_ = 0;
     std::string name_, summed_;
-    Sum sum_;
+    StreamSum sum_;
     uint64_t size_ = 0, in_file_ = 0, files_ = 0, bytes_ = 0;
     std::vector<std::string> problems_;
 };
 
 bool is_directory(const client::Attr& attr) { return S_ISDIR(attr.mode); }
 bool is_file(const client::Attr& attr) { return S_ISREG(attr.mode); }
-
-// Names in a local directory, in order; a problem if it cannot be read.
-std::set<std::string> local_names(const std::string& path, Report& report) {
-    std::set<std::string> names;
-    std::error_code error;
-    for (files::directory_iterator it(path, error), end; !error && it != end; it.increment(error)) {
-        names.insert(it->path().filename().string());
-    }
-    if (error) report.problem(path + ": " + error.message());
-    return names;
-}
-
-LocalFile open_local(const std::string& path, const char* mode, Report& report) {
-    LocalFile file(std::fopen(path.c_str(), mode));
-    if (!file) report.problem("cannot open " + path);
-    return file;
-}
 
 // Gives the file's bytes, piece by piece.
 template <typename Take>
@@ -198,79 +144,6 @@ Status read_remote(RemoteFs& remote, InodeId file, Take take) {
     return status;
 }
 
-void verify_file(RemoteFs& remote,
-                 const std::string& local,
-                 const std::string& path,
-                 const client::Attr& attr,
-                 Report& report) {
-    report.file_begins(path, attr.size);
-    const LocalFile file = open_local(local, "re", report);
-    if (!file) return;
-    Sum here, there;
-    auto piece = Buffer::allocate(kTransferPiece);
-    for (size_t count;
-         (count = std::fread(piece.mutable_data(), 1, kTransferPiece, file.get())) > 0;) {
-        here.add({piece.data(), count});
-    }
-    if (std::ferror(file.get())) return report.problem("cannot read " + local);
-    const Status status = read_remote(remote, attr.ino, [&](View part) {
-        there.add(part);
-        report.bytes_done(part.size());
-    });
-    if (!status.is_ok()) return report.problem(path + ": " + words_of(status));
-    report.file_done();
-    if (here.size() != there.size()) {
-        report.problem(path + " differs: " + std::to_string(there.size()) + " bytes, " + local +
-                       " has " + std::to_string(here.size()));
-    } else if (here.result() != there.result()) {
-        report.problem(path + " differs from " + local);
-    }
-}
-
-// False unless both are symbolic links, or special files of one type.
-bool verify_special(RemoteFs& remote,
-                    const std::string& local,
-                    const std::string& path,
-                    Report& report) {
-    struct stat here = {};
-    if (lstat(local.c_str(), &here) != 0 || S_ISREG(here.st_mode) || S_ISDIR(here.st_mode))
-        return false;
-    const auto there = remote.find_link(path);
-    if (!there || (there->mode & S_IFMT) != (here.st_mode & S_IFMT)) return false;
-    bool is_equal = there->rdev == here.st_rdev;
-    if (S_ISLNK(here.st_mode)) {
-        std::error_code error;
-        const auto target = remote.read_link(there->ino);
-        is_equal = target && *target == files::read_symlink(local, error).string();
-    }
-    if (!is_equal) report.problem(path + " differs from " + local);
-    return true;
-}
-
-void verify_tree(RemoteFs& remote,
-                 const std::string& local,
-                 const std::string& path,
-                 Report& report) {
-    struct stat here = {};
-    if (stat(local.c_str(), &here) != 0) return report.problem("no " + local);
-    auto attr = remote.find(path);
-    if (!attr) return report.problem(words_of(attr.status()));
-    if (S_ISREG(here.st_mode) && is_file(*attr)) {
-        return verify_file(remote, local, path, *attr, report);
-    }
-    if (!S_ISDIR(here.st_mode) || !is_directory(*attr)) {
-        return report.problem(path + " and " + local + " have different file types");
-    }
-    std::set<std::string> names = local_names(local, report);
-    auto entries = remote.list(attr->ino);
-    if (!entries) return report.problem(path + ": " + words_of(entries.status()));
-    for (const client::DirEntry& entry : *entries) names.insert(entry.name);
-    for (const std::string& name : names) {
-        if (verify_special(remote, below(local, name), below(path, name), report)) continue;
-        verify_tree(remote, below(local, name), below(path, name), report);
-    }
-}
-
 // `work` gets the file system and the path in it that was given.
 int with_remote(Call& call, const std::function<Result<int>(RemoteFs&, const std::string&)>& work) {
     RemoteFs fs(call.key());
@@ -282,11 +155,12 @@ int with_remote(Call& call, const std::function<Result<int>(RemoteFs&, const std
     return result ? *result : call.complain(api_error(500, "failed", words_of(result.status())));
 }
 
+// The name of a copy in its target directory. As with cp, "." stands for the contents of a path
+// that has no name of its own, so that a copy never lands outside its target.
 std::string last_part(const std::string& path) {
-    const std::string name = files::path(path).lexically_normal().filename().string();
-    if (name == "..") return ".";  // a copy must not land outside its target
-    return name.empty() ? files::path(path).lexically_normal().parent_path().filename().string()
-                        : name;
+    const std::string trimmed = path.substr(0, path.find_last_not_of('/') + 1);
+    const std::string name = trimmed.substr(trimmed.rfind('/') + 1);
+    return name.empty() || name == ".." ? "." : name;
 }
 
 // The name of a copy of REMOTE. That of a symbolic link is its own.
@@ -442,7 +316,11 @@ int download(Call& call) {
 int compare(Call& call) {
     return with_remote(call, [&call](RemoteFs& fs, const std::string& remote) {
         Report report("verify");
-        verify_tree(fs, call["file"].text(), remote, report);
+        const std::string local = call["file"].text();
+        const CompareOptions options{
+            .contents_only = call["contents"].flag(),
+            .skips_top_attributes = last_part(local) == "." || name_of_copy(call) == "."};
+        compare_trees(*local_tree(), local, *cluster_tree(fs), remote, options, report);
         return report.finish(call.as_json());
     });
 }
