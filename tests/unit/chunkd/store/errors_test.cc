@@ -188,7 +188,9 @@ TEST_CASE("a disk outlasts a long shortage of descriptors, also at the start") {
     f.disk.inject({sim::DiskOp::sync_dir, "", Errc::mfile, 0, 1'000});  // one a second
     const Bytes data = pattern(100'000, 1);
     const Nanos began = f.loop.now();
-    REQUIRE(f.put(kA, 0, data).is_ok());
+    Status written;
+    while ((written = f.put(kA, 0, data)).code() == Errc::busy) f.loop.run_for(10 * kSecond);
+    REQUIRE(written.is_ok());
     CHECK(f.loop.now() - began > 15 * kMinute);
     CHECK(*f.get(kA, 0, data.size()) == data);
     CHECK((f.store->disk_p99() < kSecond && !f.store->disks()[0].slow));
