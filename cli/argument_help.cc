@@ -74,6 +74,7 @@ constexpr Word kWords[] = {
     {"--chunkds=N", "Number of chunk servers (default: 3)"},
     {"--chunks=N", "Confirm the loss of the N chunks whose last replica is on this server"},
     {"--config=FILE", "Configuration of the server to restore (default: /etc/lumeofs/metad.json)"},
+    {"--contents", "With REMOTE: ignore modes, owners, times, hard links and extended attributes"},
     {"--copies=N", "Confirm deleting N replicas; run without this option to see N"},
     {"--count=N", "Exit after N updates"},
     {"--daily=HH:MM",

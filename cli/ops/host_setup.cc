@@ -337,6 +337,10 @@ Status HostSetup::check_reached(const HostDaemon& daemon) {
     LFS_ASSIGN(const Json link,
                ask("no leader responds", {"GET", "/debug/link", {{"address", address}}}));
     if (link["reached"].flag()) return ok_status();
+    if (!link["no_answer"].flag()) {
+        return Status(Errc::unavailable,
+                      format("the leader cannot reach {}: {}", address, link["why"].text()));
+    }
     return Status(Errc::unavailable,
                   format("the leader cannot reach {} ({}): open ports {} and {} of this host",
                          address,

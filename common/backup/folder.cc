@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/base/words.h"
+#include "common/env/page_cache.h"
 
 namespace lumeofs::backup {
 namespace {
@@ -64,6 +65,7 @@ Result<std::vector<Stored>> list_folder(FileSystem& fs, const std::string& dir) 
 Result<Head> read_through(FileSystem& fs,
                           const std::string& path,
                           const std::function<Status(View)>& take) {
+    drop_page_cache(path);  // a cached copy would hide damage on the disk
     LFS_ASSIGN(const auto file, fs.open(path, {.read_only = true}));
     Decoder decoder = decoder_of(*file);
     const Result<Head> head = decoder.head();

@@ -7,6 +7,7 @@
 
 #include "common/base/text.h"
 #include "common/base/words.h"
+#include "common/env/page_cache.h"
 #include "common/env/real_loop.h"
 #include "metad/consensus/identity.h"
 #include "metad/consensus/log_store.h"
@@ -160,6 +161,7 @@ Status unpack(FileSystem& fs, const std::string& path, const std::string& databa
 Status copy_database(FileSystem& fs, const std::string& from, const std::string& to) {
     for (const char* suffix : {"", "-wal", CopyWitness::kSuffix}) {
         std::error_code error;
+        drop_page_cache(from + suffix);
         std::filesystem::copy_file(from + suffix, to + suffix, error);
         if (error == std::errc::no_such_file_or_directory && *suffix != '\0') continue;
         if (error) return Status(Errc::io, "cannot copy " + from + suffix + ": " + error.message());
