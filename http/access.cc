@@ -8,6 +8,7 @@
 #include <charconv>
 
 #include "common/base/words.h"
+#include "http/open_routes.h"
 
 namespace lumeofs::http {
 namespace {
@@ -68,7 +69,9 @@ bool is_own_host(const std::string& header, const std::vector<std::string>& own_
            is("localhost") || std::any_of(own_names.begin(), own_names.end(), is);
 }
 
-std::optional<ApiAnswer> refusal_by_key(bool guarded, const Visitor& visitor) {
+std::optional<ApiAnswer> refusal_by_key(const ApiRequest& request,
+                                        bool guarded,
+                                        const Visitor& visitor) {
     if (!visitor.local && !visitor.is_sealed) {
         return api_error(403,
                          "forbidden",
@@ -79,9 +82,9 @@ std::optional<ApiAnswer> refusal_by_key(bool guarded, const Visitor& visitor) {
         if (right_of(*visitor.role) >= (guarded ? Right::admin : Right::view)) return std::nullopt;
         return api_error(403, "forbidden", "the token's role does not permit this request");
     }
-    if (visitor.local && (!guarded || visitor.is_trusted)) return std::nullopt;
-    return api_error(
-        401, "token_required", "add -H \"Authorization: Bearer $(lumeofs token)\" to curl");
+    if (visitor.local && (visitor.is_trusted || is_open_to_local_users(request)))
+        return std::nullopt;
+    return token_required();
 }
 
 }  // namespace
@@ -142,7 +145,7 @@ std::optional<ApiAnswer> refusal(const ApiRequest& request,
     if (other_origin || (guarded && visitor.fetch_site.ends_with("-site"))) {
         return api_error(403, "forbidden", "cross-origin requests are not allowed");
     }
-    if (visitor.needs_key) return refusal_by_key(guarded, visitor);
+    if (visitor.needs_key) return refusal_by_key(request, guarded, visitor);
     if (guarded && !visitor.local) {
         return api_error(403,
                          "forbidden",

@@ -3,8 +3,8 @@
 //
 // Without keys, programs on this host may do everything. Others may ask questions, but give no
 // orders, and get neither files nor profiles. With keys a token decides, and others need one, over
-// TLS. Programs on this host may still ask questions without one, and those of root, the daemon's
-// user and the group lumeofs may do everything.
+// TLS. On this host, root, the daemon's user and the group lumeofs may do everything without one,
+// and other users get what open_routes.h lists.
 // A browser on this host must not become a stranger's tool: the Host must be ours (against DNS
 // rebinding), and a page of another site gets nothing.
 #pragma once
@@ -26,6 +26,8 @@ struct Visitor {
     bool needs_key = false;
     bool is_trusted = false;        // a local user
     std::optional<Role> role = {};  // of his token
+
+    bool is_anonymous() const { return needs_key && !is_trusted && !role; }
 };
 
 // Reduces http://HOST/PATH to /PATH and returns HOST, which overrides the header; else "".

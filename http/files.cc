@@ -380,7 +380,7 @@ std::unique_ptr<Exchange> Files::exchange(const ApiRequest& request,
             Json about = {{"path", path}, {"after", request.arguments["after"]}};
             if (!volume.empty()) about.set("volume", volume);
             return conditional_read(
-                forward_.ask({"GET", "/file", about}, uri), path, Conditions(header));
+                forward_.ask({"GET", "/file", about}, uri, false), path, Conditions(header));
         }
         LFS_ASSIGN(const Use client, use(volume));
         if (!request.is_order()) return get(client, path, request, header);

@@ -3,6 +3,7 @@
 
 #include "common/base/words.h"
 #include "common/prometheus/exposition.h"
+#include "http/open_routes.h"
 #include "http/owner_names.h"
 
 namespace lumeofs::http {
@@ -13,11 +14,16 @@ namespace {
 
 class Question final : public Exchange {
 public:
-    Question(Forward& forward, ApiRequest request, std::string uri, uint64_t announced)
+    Question(Forward& forward,
+             ApiRequest request,
+             std::string uri,
+             uint64_t announced,
+             bool is_anonymous)
         : forward_(forward),
           request_(std::move(request)),
           uri_(std::move(uri)),
-          announced_(announced) {}
+          announced_(announced),
+          is_anonymous_(is_anonymous) {}
 
     std::optional<Reply> begin() override {
         if (announced_ <= kMaxArgumentBytes) return std::nullopt;
@@ -35,7 +41,8 @@ public:
                 400, "bad_request", "the body must be a JSON object, such as {\"hours\":4}");
         }
         request_.arguments.merge(fields);
-        return forward_.ask(request_, uri_);
+        if (is_anonymous_ && !is_open_to_local_users(request_)) return token_required();
+        return forward_.ask(request_, uri_, is_anonymous_);
     }
 
 private:
@@ -48,6 +55,7 @@ private:
     ApiRequest request_;
     const std::string uri_;
     const uint64_t announced_;
+    const bool is_anonymous_;
     std::string body_;
 };
 
@@ -68,9 +76,11 @@ Reply with_allowed_methods(const ApiAnswer& refusal) {
 
 std::unique_ptr<Exchange> Forward::exchange(ApiRequest request,
                                             std::string uri,
-                                            const Header& header) {
+                                            const Header& header,
+                                            bool is_anonymous) {
     const uint64_t announced = parse_number(header("Content-Length")).value_or(0);
-    return std::make_unique<Question>(*this, std::move(request), std::move(uri), announced);
+    return std::make_unique<Question>(
+        *this, std::move(request), std::move(uri), announced, is_anonymous);
 }
 
 ApiAnswer Forward::check(const std::string& token, const std::string& address) {
@@ -80,7 +90,7 @@ ApiAnswer Forward::check(const std::string& token, const std::string& address) {
     return admin_.ask(admin_.metads()[0], {"POST", "/login/check", arguments});
 }
 
-Reply Forward::ask(const ApiRequest& given, const std::string& uri) {
+Reply Forward::ask(const ApiRequest& given, const std::string& uri, bool is_anonymous) {
     if (given.path == "/openapi.json") {
         if (!given.is_order()) return {200, "application/json", kOpenApi};
         return with_allowed_methods(api_error(405, "wrong_method", "this page takes GET"));
@@ -92,11 +102,12 @@ Reply Forward::ask(const ApiRequest& given, const std::string& uri) {
         if (name != "redirect" && name != "owner_names")
             request.arguments.set(name, given.arguments[name]);
     }
-    const auto with_names = [&given](ApiAnswer answer) {
+    const auto for_visitor = [&](ApiAnswer answer) {
+        if (is_anonymous) answer.json = open_part(given, answer.json);
         if (given.arguments["owner_names"].flag()) add_owner_names(&answer.json);
         return answer;
     };
-    const ApiAnswer own = with_names(admin_.ask(admin_.metads()[0], request));
+    const ApiAnswer own = for_visitor(admin_.ask(admin_.metads()[0], request));
     if (own.status == 405) return with_allowed_methods(own);
     if (request.path == "/metrics" && own.is_ok()) {
         return {200, "text/plain; version=0.0.4", exposition(own.json["items"].items())};
@@ -111,10 +122,10 @@ Reply Forward::ask(const ApiRequest& given, const std::string& uri) {
         if (!there.empty()) return moved;
     }
     Json leader;
-    const ApiAnswer answer = with_names(admin_.ask_leader(request, kElectionTimeoutMax, &leader));
+    const ApiAnswer answer = for_visitor(admin_.ask_leader(request, kElectionTimeoutMax, &leader));
     // By now this metad knows that nobody leads, and some questions have an answer for that.
     if (answer.error_code() == "no_leader" && !request.is_order()) {
-        const ApiAnswer again = admin_.ask(admin_.metads()[0], request);
+        const ApiAnswer again = for_visitor(admin_.ask(admin_.metads()[0], request));
         if (again.error_code().empty()) return again;
     }
     Reply reply = answer.status == 405 ? with_allowed_methods(answer) : Reply(answer);

@@ -22,9 +22,12 @@ public:
     // The "role" and the "name" of a visitor's token.
     ApiAnswer check(const std::string& token, const std::string& address);
 
-    // Reads the arguments of the body, then asks.
-    std::unique_ptr<Exchange> exchange(ApiRequest request, std::string uri, const Header& header);
-    Reply ask(const ApiRequest& request, const std::string& uri);
+    // Reads the arguments of the body, then asks. An anonymous visitor gets open_part().
+    std::unique_ptr<Exchange> exchange(ApiRequest request,
+                                       std::string uri,
+                                       const Header& header,
+                                       bool is_anonymous);
+    Reply ask(const ApiRequest& request, const std::string& uri, bool is_anonymous);
 
 private:
     static constexpr int kQuestionsAtOnce = 64;

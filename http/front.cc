@@ -81,7 +81,7 @@ std::optional<Reply> Front::operator()(Visit& visit) const {
     if (is_about_files(*request)) visit.may_take_long = true;
     visit.exchange = files != nullptr && is_about_files(*request)
                          ? files->exchange(*request, visit.uri, header)
-                         : forward.exchange(*request, visit.uri, header);
+                         : forward.exchange(*request, visit.uri, header, visitor.is_anonymous());
     return visit.exchange->begin();
 }
 

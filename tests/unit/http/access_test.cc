@@ -62,9 +62,11 @@ TEST_CASE("with keys a token decides, and other hosts need one, over TLS") {
     CHECK(status("GET", "/nodes", far) == 401);
     Visitor near{"127.0.0.1", true, "", "", ""};
     CHECK(status("GET", "/nodes", near) == 200);
+    CHECK(status("GET", "/trash", near) == 401);
     CHECK(status("GET", "/files/a", near) == 401);
     CHECK(status("POST", "/gc/run", near) == 401);
     near.is_trusted = true;
+    CHECK(status("GET", "/trash", near) == 200);
     CHECK(status("POST", "/gc/run", near) == 200);
     CHECK(parse_request("POST", "/api/v1/login/check").code() == Errc::noent);
 }
