@@ -8,7 +8,9 @@ namespace {
 constexpr bool kIsPath = true;
 
 constexpr Word kWords[] = {
-    {"ADMIN_TOKEN", "Token from `token create --role admin` (- for standard input); not stored"},
+    {"ADMIN_TOKEN",
+     "Token from `token create --role admin` (- to be prompted, or for standard input); not "
+     "stored"},
     {"ARGUMENTS", "Request arguments as a JSON object"},
     {"BACKUP", "Backup file, or a backup directory to use its latest state"},
     {"CHUNK", "Chunk ID, as shown in logs"},
@@ -46,11 +48,13 @@ constexpr Word kWords[] = {
     {"LOCKED", "Locked file: path in the file system or in a mount, or inode number", kIsPath},
     {"SESSION", "Session ID shown by `lumeofs client list`"},
     {"SITE",
-     "Token from `token create --mirror` at the other site (- for standard input), or its metadata "
-     "servers if it has no authentication"},
+     "Token from `token create --mirror` at the other site (- to be prompted, or for standard "
+     "input), or its metadata servers if it has no authentication"},
     {"SNAPSHOT", "Snapshot name"},
     {"SPEED", "slow, normal or fast"},
-    {"TOKEN", "Token from `lumeofs init` or `token create` (- for standard input)"},
+    {"TOKEN",
+     "Token from `lumeofs init` or `token create`. Omit it to be prompted, or to read standard "
+     "input: other users can see arguments"},
     {"VOLUME", "Volume name"},
     {"SUBTREE", "Directory to export, from the root of the volume (default: /)"},
     {"WHICH", "ID or name of the token"},
@@ -174,7 +178,8 @@ constexpr Word kWords[] = {
     {"--root", "Allow root access (default: map root to uid 65534)"},
     {"--rows=N", "Show the first N rows (default: 20)"},
     {"--seconds=N", "Measure the next N seconds (default: totals since start-up)"},
-    {"--secure", "Enable authentication and TLS"},
+    {"--secure", "Use keys and TLS (the default)"},
+    {"--insecure", "Use no keys: every user of this host can read and change all files"},
     {"--since=TIME", "Restore everything deleted within this time, such as 30m or 2d"},
     {"--since=WHEN", "Begin at this time: 2h (ago), or '2027-01-31 14:02' (local)"},
     {"--skip-trash", "Delete permanently, and free the space at once"},

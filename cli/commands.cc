@@ -15,6 +15,7 @@ int local(Call& call) {
     options.name = call["name"].text();
     options.embedded = call["embedded"].flag();
     options.secure = call["secure"].flag();
+    options.insecure = call["insecure"].flag();
     options.s3 = call["s3"].flag();
     options.purge = call["purge"].flag();
     options.json = call.as_json();
@@ -440,13 +441,13 @@ constexpr Command kCommands[] = {
      break_locks},
 
     {"init",
-     "Create a cluster on this host and print the join command",
+     "Create a cluster on this host and print the token for joining it",
      "--address=HOST --disks=LIST --anyway --metad --no-trash --no-backups --require-encryption "
      "--etc=DIR --data=DIR",
      init_cluster},
     {"join",
      "Join this host to a cluster using a token",
-     "TOKEN --address=HOST --disks=LIST --anyway --metad --learner --replace=NODE --node=N "
+     "[TOKEN] --address=HOST --disks=LIST --anyway --metad --learner --replace=NODE --node=N "
      "--etc=DIR --data=DIR",
      join_cluster},
     {"token", "Manage access tokens, or print this host's token", "", print_token},
@@ -515,7 +516,7 @@ constexpr Command kCommands[] = {
     {"dev", "Run a local test cluster on loopback"},
     {"dev up",
      "Start and mount the local cluster",
-     "--metads=N --chunkds=N --base-port=PORT --mount=DIR --embedded --secure --s3",
+     "--metads=N --chunkds=N --base-port=PORT --mount=DIR --embedded --secure --insecure --s3",
      local<dev_up>},
     {"dev down", "Unmount and stop the local cluster", "--purge", local<dev_down>},
     {"dev status", "Show the processes of the local cluster", "--json", local<dev_status>},

@@ -3,18 +3,20 @@
 
 #include <signal.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
-#include <filesystem>
 
+#include "cli/dev_files.h"
 #include "cli/dev_keys.h"
-#include "cli/dev_layout.h"
 #include "cli/dev_mount.h"
 #include "cli/dev_s3.h"
 #include "cli/process.h"
 #include "client/remote/remote_fs.h"
 #include "common/admin/admin_client.h"
+#include "common/auth/local_cluster.h"
 #include "common/base/words.h"
 #include "common/env/daemon.h"
 #include "common/wire/command_session.h"
@@ -82,12 +84,19 @@ Status lock_place(const std::string& dir) {
 Result<Place> plan_place(const DevOptions& options) {
     Place place;
     place.dir = dir_of(options);
+    if (options.secure && options.insecure)
+        return Status(Errc::config, "give either --secure or --insecure");
+    // Without a home, the default is in a directory where anybody could have prepared it.
+    if (struct stat info = {};
+        options.dir.empty() && lstat(place.dir.c_str(), &info) == 0 && info.st_uid != geteuid())
+        return Status(Errc::config, place.dir + " belongs to another user; use another --dir");
     auto known = load_shape(place.dir);
     if (!known && known.code() != Errc::noent) return known.status();
     if (known) place.shape = *known;
     DevShape& shape = place.shape;
     const DevShape before = shape;
-    if (!known) shape.embedded = options.embedded, shape.secure = options.secure;
+    if (!known) shape.embedded = options.embedded, shape.secure = !options.insecure;
+    if (options.secure || options.insecure) shape.insecure = options.insecure;
     shape.s3 = shape.s3 || options.s3;
     shape.metads = options.metads.value_or(shape.embedded ? 1 : shape.metads);
     shape.chunkds = options.chunkds.value_or(shape.chunkds);
@@ -98,7 +107,7 @@ Result<Place> plan_place(const DevOptions& options) {
     if (shape.embedded && shape.metads != 1) {
         return Status(Errc::config, "--embedded supports only one metadata server");
     }
-    const bool other = (options.embedded && !shape.embedded) || (options.secure && !shape.secure) ||
+    const bool other = (options.embedded && !shape.embedded) || (shape.secure && shape.insecure) ||
                        shape.metads != before.metads || shape.chunkds != before.chunkds ||
                        shape.base_port != before.base_port || shape.mount != before.mount;
     if (known && other) {
@@ -203,28 +212,6 @@ Status wait_until_online(const Place& place) {
     }
 }
 
-Status write_files(const Place& place) {
-    LFS_TRY(make_directories(place.dir));
-    // The remains of a failed start do not count.
-    const bool fresh = load_shape(place.dir).code() == Errc::noent;
-    for (const DevDaemon& daemon : daemons_of(place.dir, place.shape)) {
-        LFS_TRY(make_directories(daemon.data_dir));
-        if (!fresh && std::filesystem::exists(daemon.config_file)) {
-            continue;  // with what people have changed
-        }
-        if (!write_whole_file(daemon.config_file, daemon.config)) {
-            return Status(Errc::io, "cannot write " + daemon.config_file);
-        }
-    }
-    if (!place.shape.embedded &&
-        !write_whole_file(place.dir + "/daemons.json",
-                          manifest_text(own_path(), place.dir, place.shape))) {
-        return Status(Errc::io, "cannot write " + place.dir + "/daemons.json");
-    }
-    LFS_TRY(make_metad_keys(place.dir, place.shape));
-    return store_shape(place.dir, place.shape);
-}
-
 // Ends these daemons; false if one lives on.
 bool stop_daemons(const std::vector<DevDaemon>& daemons, const std::string& role) {
     std::vector<std::pair<pid_t, const DevDaemon*>> running;
@@ -251,6 +238,62 @@ bool stop_daemons(const std::vector<DevDaemon>& daemons, const std::string& role
         }
     }
     return good;
+}
+
+// Only the metads know it, so they run once more without keys.
+Result<std::string> id_of_stopped_cluster(const Place& place) {
+    const auto ask = [&place]() -> Result<std::string> {
+        const std::span metads(place.daemons.data(), place.shape.metads);
+        const Nanos deadline = time_now() + kStartPatience;
+        for (const DevDaemon& metad : metads) LFS_TRY(spawn_daemon(metad));
+        for (const DevDaemon& metad : metads) LFS_TRY(wait_until_it_listens(metad, deadline));
+        const ApiAnswer status = AdminClient(metads_of(place.shape), std::nullopt)
+                                     .ask_leader({"GET", "/cluster/status"}, kHealthPatience);
+        if (!status.is_ok()) return log_end(metads[0], "gives no status: " + status.error_text());
+        return status.json["cluster"]["id"].text();
+    };
+    Result<std::string> id = ask();
+    if (!stop_daemons(place.daemons, "metad")) return Status(Errc::busy, "cannot add keys");
+    return id;
+}
+
+// For a cluster that was made without keys. The stored shape decides whether it has them: the
+// keys are written before it, and write_dev_files() completes the configurations at each start.
+Status add_keys(Place* place) {
+    std::string id;
+    if (!place->shape.embedded) {
+        LFS_ASSIGN(id, id_of_stopped_cluster(*place));
+    }
+    place->shape.secure = true;
+    place->daemons = processes_of(place->dir, place->shape);
+    LFS_TRY(make_metad_keys(place->dir, place->shape, id));
+    unlink(s3_credentials_file(place->dir).c_str());
+    return store_shape(place->dir, place->shape);
+}
+
+Status prepare_place(Place* place, bool demands_keys) {
+    LFS_TRY(make_directories(place->dir));
+    LFS_TRY(lock_place(place->dir));
+    LFS_TRY(make_metad_keys(place->dir, place->shape, ""));
+    LFS_TRY(write_dev_files(place->dir, place->shape));
+    LFS_TRY(make_dev_files_private(place->dir, place->shape));
+    // A cluster whose owner has configured authentication stays as it is.
+    if (place->shape.secure || place->shape.insecure ||
+        std::ranges::any_of(place->daemons, has_auth_section))
+        return ok_status();
+    // A restart with keys would cut off its mounts.
+    if (mount_pid(place->dir, place->shape) != 0 ||
+        std::ranges::any_of(with_gateway(*place), pid_of)) {
+        const Status open(
+            Errc::busy,
+            "this cluster runs without keys, so every user of this host can read and change its "
+            "files. To add keys, run `lumeofs dev down` and start it again");
+        if (demands_keys) return open;
+        trouble(open);
+        return ok_status();
+    }
+    LFS_TRY(add_keys(place));
+    return write_dev_files(place->dir, place->shape);
 }
 
 // A new file system belongs to root, who cannot even enter another user's mount.
@@ -321,9 +364,7 @@ int dev_up(const DevOptions& options) {
     auto place = plan_place(options);
     if (!place) return trouble(place.status());
     const bool fresh = load_shape(place->dir).code() == Errc::noent;
-    Status status = make_directories(place->dir);
-    if (status.is_ok()) status = lock_place(place->dir);
-    if (status.is_ok()) status = write_files(*place);
+    Status status = prepare_place(&*place, options.secure);
     if (!status.is_ok()) return trouble(status);
     std::vector<DevDaemon> started;
     const bool was_mounted = mount_pid(place->dir, place->shape) != 0;
@@ -331,6 +372,9 @@ int dev_up(const DevOptions& options) {
     if (status.is_ok()) {
         if (const Status given = give_root_to_user(*place); !given.is_ok())
             trouble(given.with_context("cannot make you the owner of the mount"));
+        const Status registered = auth::register_local_cluster(metads_of(place->shape), place->dir);
+        if (!registered.is_ok())
+            trouble(registered.with_context("further mounts will need the option key_file"));
     }
     if (status.is_ok()) {
         print_place(*place, started.empty() && was_mounted ? "already running" : "running");
@@ -377,34 +421,8 @@ int dev_down(const DevOptions& options) {
                        stop_daemons(place->daemons, "chunkd") &&
                        stop_daemons(place->daemons, "metad");
     if (!ended) return kTrouble;
-    if (options.purge) {
-        // Only what `up` made: the directory may be the user's own.
-        std::error_code error;
-        for (const DevDaemon& daemon : daemons_of(place->dir, place->shape)) {
-            std::filesystem::remove_all(daemon.data_dir, error);
-            std::filesystem::remove(daemon.config_file, error);
-            std::filesystem::remove(daemon.config_file + ".history", error);
-            std::filesystem::remove(
-                std::filesystem::path(daemon.config_file).replace_extension(".disks"), error);
-            std::filesystem::remove(daemon.log_file, error);
-            std::filesystem::remove(dev_key_file(place->dir, daemon.name), error);
-            std::filesystem::remove(dev_key_file(place->dir, daemon.name) + ".used", error);
-        }
-        for (const char* name : {"/daemons.json",
-                                 "/mount.log",
-                                 "/mount.status",
-                                 "/lock",
-                                 "/cluster.json",
-                                 "/s3.env",
-                                 "/s3.key",
-                                 "/s3.log",
-                                 "/admin.key",
-                                 "/mount.key"}) {
-            std::filesystem::remove(place->dir + name, error);
-        }
-        std::filesystem::remove(place->shape.mount, error);
-        std::filesystem::remove(place->dir, error);  // stays if something else is in it
-    }
+    auth::unregister_local_cluster(metads_of(place->shape), place->dir);
+    if (options.purge) remove_dev_files(place->dir, place->shape);
     std::printf("%s: %zu daemons stopped\n", options.purge ? "down and deleted" : "down", running);
     return status.is_ok() ? 0 : kTrouble;
 }

@@ -20,7 +20,7 @@ struct DevOptions {
     std::optional<uint16_t> base_port;
     std::optional<std::string> mount;
     bool embedded = false;
-    bool secure = false;
+    bool secure = false, insecure = false;
     bool s3 = false;
     bool purge = false;  // down
     bool json = false;   // status

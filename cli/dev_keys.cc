@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "cli/ops/joining.h"
 #include "common/admin/admin_client.h"
 #include "common/auth/key_file.h"
 
@@ -18,9 +19,12 @@ Result<auth::Token> token_in(const ApiAnswer& answer, const Json& line) {
 
 }  // namespace
 
-Status make_metad_keys(const std::string& dir, const DevShape& shape) {
-    if (!shape.secure || is_there(dev_key_file(dir, "admin"))) return ok_status();
-    const auth::Token key = auth::new_cluster_key();
+Status make_metad_keys(const std::string& dir,
+                       const DevShape& shape,
+                       const std::string& cluster_id) {
+    if (!shape.secure || (cluster_id.empty() && is_there(dev_key_file(dir, "admin"))))
+        return ok_status();
+    const auth::Token key = cluster_key_with_id(cluster_id);
     for (const DevDaemon& daemon : daemons_of(dir, shape)) {
         if (daemon.role == "metad")
             LFS_TRY(auth::write_key_file(dev_key_file(dir, daemon.name), {key}));

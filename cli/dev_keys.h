@@ -10,7 +10,10 @@
 
 namespace lumeofs::cli {
 
-Status make_metad_keys(const std::string& dir, const DevShape& shape);  // and the administrator's
+// And the administrator's. `cluster_id` is that of a cluster that has run without keys, or "".
+Status make_metad_keys(const std::string& dir,
+                       const DevShape& shape,
+                       const std::string& cluster_id);
 // Of the chunkds and the mount. Requires: the metads run.
 Status make_other_keys(const std::string& dir, const DevShape& shape, Nanos patience);
 std::optional<auth::Token> admin_key(const std::string& dir, const DevShape& shape);

@@ -68,7 +68,9 @@ DevDaemon daemon_of(const std::string& dir,
     daemon.data_dir = stem;
     Json config = role == "metad" ? metad_config(shape, daemon) : chunkd_config(shape, daemon);
     daemon.arguments = {"-config", daemon.config_file};
-    if (shape.secure) config.set("auth", {{"key_file", dev_key_file(dir, daemon.name)}});
+    // An embedded cluster has keys only at its one port, not between its parts.
+    if (shape.secure && !shape.embedded)
+        config.set("auth", {{"key_file", dev_key_file(dir, daemon.name)}});
     daemon.config = config.indented() + "\n";
     return daemon;
 }
@@ -85,9 +87,6 @@ Status check_shape(const DevShape& shape) {
                       "--chunkds " + std::to_string(shape.chunkds) + ": values from 1 to " +
                           std::to_string(kMaxDevChunkds) + " are allowed");
     }
-    if (shape.embedded && shape.secure)
-        return Status(Errc::config,
-                      "--secure cannot be used with --embedded, which has no network");
     if (shape.embedded && shape.s3)
         return Status(Errc::config, "--s3 cannot be used with --embedded, which has no network");
     if (shape.base_port < 1'024 || shape.base_port > 64'000) {
@@ -140,6 +139,7 @@ std::string shape_text(const DevShape& shape) {
                       {"mount", shape.mount},
                       {"embedded", shape.embedded},
                       {"secure", shape.secure},
+                      {"insecure", shape.insecure},
                       {"s3", shape.s3}};
     return out.indented() + "\n";
 }
@@ -159,6 +159,7 @@ Result<DevShape> parse_shape(const std::string& text, const std::string& file_na
     shape.embedded = in["embedded"].flag();
     shape.s3 = in["s3"].flag();
     shape.secure = in["secure"].flag();
+    shape.insecure = in["insecure"].flag();
     LFS_TRY(check_shape(shape).with_context(file_name));
     return shape;
 }

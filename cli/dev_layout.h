@@ -26,6 +26,7 @@ struct DevShape {
     std::string mount;  // absolute
     bool embedded = false;
     bool secure = false;
+    bool insecure = false;  // by the user's choice. With neither, keys are still to be added
     bool s3 = false;
 };
 

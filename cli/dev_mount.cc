@@ -42,8 +42,8 @@ std::vector<std::string> mount_command(const std::string& dir, const DevShape& s
         }
         command.push_back("--mount");
     }
-    std::string options = geteuid() == 0 ? "allow_other,idmap,dev,suid,exec," : "";
-    if (shape.secure) options += "key_file=" + dev_key_file(dir, "mount") + ",";
+    std::string options = geteuid() == 0 ? "allow_other,idmap,nosuid,nodev," : "";
+    if (shape.secure && !shape.embedded) options += "key_file=" + dev_key_file(dir, "mount") + ",";
     for (const std::string& argument : {joined(metads_of(shape)),
                                         shape.mount,
                                         std::string("-f"),

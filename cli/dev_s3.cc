@@ -16,8 +16,6 @@
 namespace lumeofs::cli {
 namespace {
 
-std::string s3_credentials_file(const std::string& dir) { return dir + "/s3.env"; }
-
 Status write_s3_credentials(const std::string& dir,
                             const std::string& id,
                             const std::string& secret) {
@@ -30,6 +28,8 @@ Status write_s3_credentials(const std::string& dir,
 }
 
 }  // namespace
+
+std::string s3_credentials_file(const std::string& dir) { return dir + "/s3.env"; }
 
 DevDaemon s3_gateway_of(const std::string& dir, const DevShape& shape) {
     DevDaemon gateway;

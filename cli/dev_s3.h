@@ -7,6 +7,7 @@
 
 namespace lumeofs::cli {
 
+std::string s3_credentials_file(const std::string& dir);
 DevDaemon s3_gateway_of(const std::string& dir, const DevShape& shape);
 // Existing keys stay. Requires: the metads run.
 Status make_s3_keys(const std::string& dir, const DevShape& shape);

@@ -76,7 +76,7 @@ Result<pid_t> start_program(const Program& program) {
     } else {
         posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
         posix_spawn_file_actions_addopen(
-            &files, 1, log.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0644);
+            &files, 1, log.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600);
         posix_spawn_file_actions_adddup2(&files, 1, 2);
     }
     posix_spawn_file_actions_addclosefrom_np(&files, 3);
@@ -245,16 +245,6 @@ Result<std::string> read_whole_file(const std::string& path, size_t size_max) {
     if (text.size() > size_max)
         return Status(Errc::inval, path + " has more than " + std::to_string(size_max) + " bytes");
     return text;
-}
-
-std::string argument_or_input(const std::string& argument) {
-    if (argument != "-") return std::string(trim(argument));
-    constexpr int kLinesMax = 1'000;
-    char line[4096];
-    for (int i = 0; i < kLinesMax && std::fgets(line, sizeof line, stdin) != nullptr; ++i) {
-        if (const auto content = content_lines(line); !content.empty()) return content[0];
-    }
-    return "";
 }
 
 Status make_directories(const std::string& path) {

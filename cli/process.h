@@ -58,8 +58,6 @@ std::string own_directory();
 Status program_missing(const std::string& program, const std::string& package);
 bool write_whole_file(const std::string& path, const std::string& text);  // by rename
 Result<std::string> read_whole_file(const std::string& path, size_t size_max = SIZE_MAX);
-// The trimmed argument or, for "-", the first line of standard input that is not a comment.
-std::string argument_or_input(const std::string& argument);
 Status make_directories(const std::string& path);
 // True if something on this machine listens on that TCP port (any address).
 bool port_is_listened_on(uint16_t port);

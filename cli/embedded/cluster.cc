@@ -4,8 +4,10 @@
 #include <unistd.h>
 
 #include <cstdio>
+#include <filesystem>
 
 #include "chunkd/server.h"
+#include "common/auth/key_file.h"
 #include "common/env/await.h"
 #include "common/env/daemon.h"
 #include "common/env/legacy_data.h"
@@ -44,7 +46,7 @@ struct Cluster::Parts {
     std::shared_ptr<InprocNetwork> network = std::make_shared<InprocNetwork>();
     InprocTransport inside{loop, network};
     SideThreads side{loop};
-    NngTransport outside{loop};
+    std::unique_ptr<NngTransport> outside;
     std::unique_ptr<metad::MetadServer> metad;
     std::vector<std::unique_ptr<chunkd::ChunkdServer>> chunkds;
     std::unique_ptr<Connector> to_metad;
@@ -81,7 +83,7 @@ Status Cluster::listen_for_questions(const std::string& address, NodeId metad) {
                                      reply.status, std::move(reply.body), std::move(reply.payload));
                              });
     };
-    parts.questions = std::make_unique<RpcServer>(parts.loop, parts.outside, std::move(events));
+    parts.questions = std::make_unique<RpcServer>(parts.loop, *parts.outside, std::move(events));
     return parts.questions->listen(address, hello_of(Role::metad, metad));
 }
 
@@ -90,7 +92,8 @@ Status Cluster::start_on_loop(const std::vector<std::string>& files) {
     LFS_ASSIGN(const auto metad_config, metad::load_metad_config(parts.fs, files[0]));
     LFS_TRY(refuse_legacy_data(parts.fs, {metad_config.data_dir}));
     if (!metad_config.auth.key_file.empty() || !metad_config.exports.empty())
-        return Status(Errc::config, files[0] + ": an embedded cluster has no keys and no exports");
+        return Status(Errc::config,
+                      files[0] + ": an embedded cluster takes no auth and no exports");
     parts.metad = std::make_unique<metad::MetadServer>(metad::MetadEnv{parts.loop,
                                                                        parts.fs,
                                                                        parts.inside,
@@ -109,6 +112,11 @@ Status Cluster::start_on_loop(const std::vector<std::string>& files) {
             chunkd::ChunkdEnv{parts.loop, parts.fs, parts.inside, system_random(), fail}, config));
         LFS_TRY(parts.chunkds.back()->start());
     }
+    const std::string key_file = std::filesystem::path(files[0]).replace_extension(".key");
+    LFS_ASSIGN(const auto keys,
+               auth::open_keyring<auth::ClusterKeys>(
+                   access(key_file.c_str(), F_OK) == 0 ? key_file : "", {Role::metad}));
+    parts.outside = std::make_unique<NngTransport>(parts.loop, keys);
     return listen_for_questions(metad_config.listen_address(), metad_config.node_id);
 }
 

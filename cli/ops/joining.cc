@@ -12,9 +12,9 @@
 #include "cli/host.h"
 #include "cli/ops/ops.h"
 #include "cli/process.h"
+#include "cli/secret_input.h"
 #include "common/auth/key_file.h"
 #include "common/base/network.h"
-#include "common/base/words.h"
 #include "common/config/addresses.h"
 #include "common/config/json_config.h"
 #include "common/env/host_lookup.h"
@@ -107,14 +107,11 @@ struct Daemon {
 
 // A cluster that runs without keys keeps its id.
 Result<auth::Token> new_cluster_key(Call& call) {
-    auth::Token key = auth::new_cluster_key();
-    if (call["metads"].is_null()) return key;
+    if (call["metads"].is_null()) return auth::new_cluster_key();
     const ApiAnswer status = call.ask("GET /cluster/status");
     const std::string id = status.json["cluster"]["id"].text();
     if (id.size() != 32) return Status(Errc::unavailable, status.error_text());
-    key.cluster_id_high = std::strtoull(id.substr(0, 16).c_str(), nullptr, 16);
-    key.cluster_id_low = std::strtoull(id.substr(16).c_str(), nullptr, 16);
-    return key;
+    return cluster_key_with_id(id);
 }
 
 Result<Json> init(Call& call) {
@@ -202,7 +199,8 @@ bool replaces_key_in(const std::string& file, const Invitation& invitation) {
 
 Result<Json> join(Call& call) {
     auth::forbid_cores();
-    LFS_ASSIGN(const Invitation invitation, read_invitation(call, call["token"].text()));
+    const std::string typed = call["token"].is_null() ? "-" : call["token"].text();
+    LFS_ASSIGN(const Invitation invitation, read_invitation(call, typed));
     LFS_ASSIGN(const std::string etc, etc_of(call));
     const auth::Token& token = invitation.token;
     if (token.role == Role::join) return join_daemon(call, etc, invitation);
@@ -242,8 +240,20 @@ Result<Json> ask_to_join(const Invitation& invitation, const ApiRequest& request
 
 }  // namespace
 
+auth::Token cluster_key_with_id(const std::string& id) {
+    auth::Token key = auth::new_cluster_key();
+    if (id.size() != 32) return key;
+    key.cluster_id_high = std::strtoull(id.substr(0, 16).c_str(), nullptr, 16);
+    key.cluster_id_low = std::strtoull(id.substr(16).c_str(), nullptr, 16);
+    return key;
+}
+
 Result<Invitation> read_invitation(Call& call, const std::string& typed) {
     std::string line = argument_or_input(typed);
+    if (line.empty())
+        return wrong_setup(
+            "no token was given: paste it at the prompt, or redirect standard input. It is one "
+            "line that begins with lfs1.");
     if (typed == "-") line = line.substr(0, line.find_first_of(" \t"));
     const std::string bare = auth::without_metads(line);
     LFS_ASSIGN(const auth::Token token, auth::parse_token(bare));

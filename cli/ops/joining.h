@@ -17,6 +17,9 @@ struct Invitation {
     Json chunkd_settings = {};  // further keys for the configuration of a chunkd
 };
 
+// A new key for the cluster with this ID, as `status` gives it, or for a new cluster with "".
+auth::Token cluster_key_with_id(const std::string& id);
+
 // `typed` is the token, or - for standard input.
 Result<Invitation> read_invitation(Call& call, const std::string& typed);
 

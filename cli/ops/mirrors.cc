@@ -7,6 +7,7 @@
 
 #include "cli/ops/ops.h"
 #include "cli/process.h"
+#include "cli/secret_input.h"
 #include "common/base/volume_words.h"
 
 namespace lumeofs::cli {

@@ -13,6 +13,7 @@
 #include <cstring>
 #include <sstream>
 
+#include "common/auth/local_cluster.h"
 #include "common/base/network.h"
 #include "common/base/text.h"
 #include "common/env/posix_file_system.h"
@@ -136,7 +137,9 @@ std::string choose_key_file(const std::string& named,
                             const std::vector<std::string>& metads,
                             std::initializer_list<Role> roles) {
     if (!named.empty()) return named == "none" ? "" : named;
-    if (std::ranges::all_of(metads, is_loopback)) return "";
+    if (std::ranges::all_of(metads, is_loopback))
+        return local_cluster_key(metads,
+                                 *roles.begin() == Role::client ? "mount.key" : "admin.key");
     for (Role role : roles) {
         if (access(key_file_of(role).c_str(), F_OK) == 0) return key_file_of(role);
     }

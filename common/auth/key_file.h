@@ -38,8 +38,8 @@ Result<std::shared_ptr<Ring>> open_keyring(const std::string& path,
 }
 
 // The file with which a person or a mount calls these metads; "": in clear. `named` goes first, and
-// may be "none". Clusters on loopback have no keys, unless one is named. Else it is the first of
-// these roles that this host has.
+// may be "none". On loopback it is that of the caller's local cluster (local_cluster.h), if any.
+// Else it is the first of these roles that this host has.
 std::string choose_key_file(const std::string& named,
                             const std::vector<std::string>& metads,
                             std::initializer_list<Role> roles);

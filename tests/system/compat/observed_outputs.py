@@ -83,8 +83,7 @@ def start_mirror():
     for site in CLUSTER, FOLLOWER:
         until(lambda: sh(f"lumeofs ls / --volume second --dir {site}; echo serving"))
     sh(f"lumeofs mirror create - second --etc {FOLLOWER} --dir {FOLLOWER} <{FOLLOWER}/source.key")
-    mirror = subprocess.Popen(["lumeofs-mirror", "--volume", "second", "--etc", FOLLOWER,
-                               "--key", "none"])
+    mirror = subprocess.Popen(["lumeofs-mirror", "--volume", "second", "--etc", FOLLOWER])
     until(lambda: sh(f"lumeofs cat /file --volume second --dir {FOLLOWER}"))
     until(lambda: "lumeofs_mirror_lag_seconds" in metrics())
     return mirror

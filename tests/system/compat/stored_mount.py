@@ -17,7 +17,7 @@ from pathlib import Path
 import guard_link
 import stored_cluster
 from lab import BUILD, TOP, sh, until
-from stored_cluster import CLUSTER, HERE, MOUNT, cli, sample_data
+from stored_cluster import CLUSTER, HERE, MOUNT, cli, format_of, sample_data
 
 TAPPED = CLUSTER / "guard"
 HANDED = CLUSTER / "handed"
@@ -32,19 +32,19 @@ def contents(name):
     return sample_data(os.path.basename(name), 20)
 
 
-def mount_and_install_tap(build):
+def mount_and_install_tap(release, build):
     sh(f"rm -rf {CLUSTER} installed; mkdir installed; ln -s {build}/bin/lumeofs-fuse installed")
-    cli("dev up --metads 1 --chunkds 1")
+    cli("dev up --metads 1 --chunkds 1" + (" --insecure" if format_of(release) >= 5 else ""))
     sh(f"""umount {MOUNT}; mkdir {HANDED}
            PYTHONPATH={HERE} TAP_CLIENT={build}/bin/lumeofs-fuse TAP_DIR=$PWD/guard \
                installed/lumeofs-fuse 127.0.0.1:19001 {HANDED}
            ln -sf {HERE}/guard-tap installed/lumeofs-fuse""")
 
 
-def record_guard_messages(build):
+def record_guard_messages(release, build):
     """An upgrade and a crash, on a cluster that is then discarded."""
     os.mkdir("guard")
-    mount_and_install_tap(build)
+    mount_and_install_tap(release, build)
     sh(f"lumeofs upgrade mount {HANDED}")
     os.kill(int(sh("pgrep -n -f -- '--[g]uarded'")), signal.SIGKILL)
     until(Path("guard/start_after_crash.message").exists)
@@ -82,8 +82,8 @@ def describe_state():
 
 
 def record(release, build):
-    record_guard_messages(build)
-    mount_and_install_tap(build)
+    record_guard_messages(release, build)
+    mount_and_install_tap(release, build)
     open_files()
     Path("guard/hold").touch()
     subprocess.Popen(["lumeofs", "upgrade", "mount", HANDED])
@@ -170,7 +170,7 @@ def take_over(release):
     client = Successor("start_successor")
     assert client.expect("ready").number() >= client.known["version"]
     client.replay("state", state=client.memory("state"))
-    cli("dev up")
+    cli("dev up --insecure")  # as the recorded mount was
     ledger = client.expect("serving").descriptor("state")
     client.replay("done")
 

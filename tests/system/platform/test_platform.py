@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The programs work, or name the cause, on hosts unlike the developers'. See README.md."""
+import json
 import os
 import re
 import shutil
@@ -35,7 +36,7 @@ def run_as_user(script, expected, prepare=":"):
            mount --bind dev/fuse /dev/fuse; {prepare}; {AS_USER} sh -e < as_user'""", expected)
 
 
-@pytest.mark.parametrize("options", ["", "--secure"])
+@pytest.mark.parametrize("options", ["", "--secure", "--insecure"])
 def test_a_user_owns_the_local_cluster(options):
     run_as_user(f"""
         trap '{DOWN}' EXIT
@@ -45,6 +46,48 @@ def test_a_user_owns_the_local_cluster(options):
             stat -c %U:%G cluster/mnt
             {DOWN}
         done""", "^nobody:nogroup$")
+
+
+def assert_private() -> None:
+    sh("stat -c %a cluster; findmnt -no OPTIONS cluster/mnt", r"(?s)\A700\n.*nosuid,nodev")
+    sh("bin/lumeofs trash list / --metads 127.0.0.1:19001")
+    sh(f"{AS_USER} bin/lumeofs trash list / --metads 127.0.0.1:19001", "requires a key", None)
+
+
+@pytest.mark.parametrize("options", ["", "--embedded"])
+def test_the_local_cluster_is_closed_to_other_users(options: str) -> None:
+    sh(f"{UP} {options}")
+    assert_private()
+
+
+@pytest.mark.parametrize("options", ["", "--embedded"])
+def test_a_cluster_of_an_earlier_release_gets_keys(options: str) -> None:
+    sh(f"{UP} {options} --insecure; {WRITE_AND_READ}; chmod 755 cluster")
+    shape = Path("cluster/cluster.json")
+    shape.write_text(json.dumps({key: value for key, value in json.loads(shape.read_text()).items()
+                                 if key != "insecure"}))
+    sh(UP, "(?s)runs without keys.*dev down.*already running")
+    sh(f"{UP} --secure", "runs without keys", 1)
+    sh("cmp data cluster/mnt/data; bin/lumeofs dev down --dir cluster")
+    sh("""sed -i 's|"info"|"debug" // edited|' cluster/chunkd1.json""")
+    sh(f"{UP}; cmp data cluster/mnt/data; grep debug cluster/chunkd1.json")
+    assert_private()
+    sh(f"{UP} --insecure", "holds a cluster", 1)
+
+
+def test_the_owner_mounts_again_without_naming_a_key():
+    run_as_user(f"""
+        trap '{DOWN}' EXIT; {UP}; echo text > cluster/mnt/f; bin/lumeofs sync cluster/mnt
+        mkdir again; env -i PATH=/usr/bin bin/lumeofs-fuse localhost:19001 again
+        cat again/f; fusermount3 -u again""", "^text$")
+
+
+def test_a_directory_with_another_use_keeps_its_mode_and_files():
+    sh(f"mkdir -m 755 cluster; touch cluster/notes; {UP}; {WRITE_AND_READ}")
+    sh("stat -c %a cluster", "^755$")
+    sh("stat -c %a cluster/{metad1,chunkd1,*.log,*.key} | sort -u", r"\A600\n700\n\Z")
+    sh(f"{AS_USER} curl -s --noproxy '*' 127.0.0.1:19501/api/v1/files/data", "token_required")
+    sh(f"{DOWN} >/dev/null; ls cluster", r"\Anotes\n\Z")
 
 
 def test_mapped_stores_are_data_on_a_mount_that_cannot_collect_them():
