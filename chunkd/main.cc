@@ -45,7 +45,7 @@ int main(int argc, char** argv) {
     const AuthConfig& login = program.config().auth;
     const auto keys = auth::open_keyring<auth::TokenKeys>(
         login.key_file, {Role::chunkd}, program.config().node_id);
-    if (!keys) return program.fail(login.explained(keys.status(), "lumeofs join TOKEN"));
+    if (!keys) return program.fail(login.explained(keys.status(), "lumeofs join"));
     if (*keys) (*keys)->optional = login.optional;
     const Result<Hosts> own = await_network(program.config());
     if (!own) return own.code() == Errc::intr ? kExitOk : program.fail(own.status());

@@ -71,7 +71,7 @@ constexpr std::string_view kExamples[] = {
     "backup schedule --to /backup/lumeofs --daily 02:00 --keep 30d",
     "backup restore /backup/lumeofs",
     "init --address 10.0.0.1 --disks /disk1,/disk2",
-    "join TOKEN --address 10.0.0.2 --disks /disk1,/disk2",
+    "join --address 10.0.0.2 --disks /disk1,/disk2",
     "token create --name web --export /www --ro",
     "token create --role chunkd --uses 3",
     "token revoke web",
@@ -80,7 +80,7 @@ constexpr std::string_view kExamples[] = {
     "host retire 10.0.0.4 --plan",
     "host retire 10.0.0.4 --keep-keys",
     "host replace 10.0.0.3 --plan",
-    "host replace 10.0.0.3 TOKEN --disks /disk1,/disk2 --lost",
+    "host replace 10.0.0.3 - --disks /disk1,/disk2 --lost",
     "api GET /nodes",
     "dev up --chunkds 4",
 };

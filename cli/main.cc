@@ -8,6 +8,7 @@
 #include "cli/encryption.h"
 #include "cli/own_files.h"
 #include "cli/path_meanings.h"
+#include "cli/secret_input.h"
 #include "cli/several_paths.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
@@ -35,7 +36,7 @@ static int run_command(const cli::Arguments& typed) {
 }
 
 int main(int argc, char** argv) {
-    const auto typed = cli::parse_arguments(std::vector<std::string>(argv + 1, argv + argc));
+    const auto typed = cli::parse_arguments(cli::take_arguments({argv + 1, argv + argc}));
     if (typed.exit_status >= 0) {
         std::fputs(typed.text.c_str(), typed.exit_status == 0 ? stdout : stderr);
         return typed.exit_status;

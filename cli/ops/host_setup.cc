@@ -512,11 +512,11 @@ Result<Json> HostSetup::report(bool is_first) {
         out.set("backups", call_["no_backups"].flag() ? Json() : Json(kBackupDirectory));
         const Json wanted = {{"role", "metad"}, {"uses", 2}};
         LFS_ASSIGN(const Json made, ask("cannot create a token", {"POST", "/tokens", wanted}));
-        out.set("join", "lumeofs join " + made["token"].text());
+        out.set("join", "lumeofs join " + made["token"].text()).set("token", made["token"]);
         text += format(
-            "\nRun this on two more hosts within a day. Keep it secret: it gives full access to "
-            "the cluster.\n    {}\n",
-            out["join"].text());
+            "\nRun `lumeofs join` on two more hosts within a day, and paste this token.\n"
+            "Keep it secret: it gives full access to the cluster.\n    {}\n",
+            made["token"].text());
     }
     if (!http.empty()) {
         text += format(

@@ -92,8 +92,7 @@ ApiAnswer renew_key_file(Call& call) {
 
 int print_token(Call& call) {
     if (!call.key() || call.key()->id == 0) {
-        return call.complain(
-            api_error(404, "not_found", "this host has no token", "lumeofs join TOKEN"));
+        return call.complain(api_error(404, "not_found", "this host has no token", "lumeofs join"));
     }
     return call.tell({200, {{"token", auth::token_line(*call.key())}}},
                      [](const Json& own) { return own["token"].text() + "\n"; });
@@ -115,13 +114,13 @@ int create_token(Call& call) {
         std::string next(storage_advice(key));
         if (call["stored"].flag()) next = "After each key rotation: lumeofs token reissue NAME";
         if (key["role"].text() == "mirror")
-            next = "At the other site: lumeofs mirror create TOKEN" + volume;
+            next = "At the other site, paste it into: lumeofs mirror create -" + volume;
         fmt::print(stderr,
                    "key {} (\"{}\") {}. {}\n",
                    key["id"].text(),
                    key["name"].text(),
                    answer.status == 200 ? "exists" : "created",
-                   next.empty() ? "On its host: lumeofs join TOKEN" : next);
+                   next.empty() ? "On its host, paste it into: lumeofs join" : next);
         return secret_text(key);
     });
 }
@@ -150,15 +149,15 @@ int extend_token(Call& call) {
 
 int replace_token(Call& call) {
     return call.tell(ask_about_token(call, "POST /tokens/*/replace expires"), [](const Json& key) {
-        fmt::print(
-            stderr,
-            "key {} (\"{}\") created. {}{}\nThen revoke the "
-            "old key: lumeofs token revoke {}\n",
-            key["id"].text(),
-            key["name"].text(),
-            storage_advice(key).empty() ? "On its hosts: lumeofs join TOKEN" : storage_advice(key),
-            key["role"].text() == "client" ? " && lumeofs upgrade mount" : "",
-            key["replaces"].text());
+        fmt::print(stderr,
+                   "key {} (\"{}\") created. {}{}\nThen revoke the "
+                   "old key: lumeofs token revoke {}\n",
+                   key["id"].text(),
+                   key["name"].text(),
+                   storage_advice(key).empty() ? "On its hosts, paste it into: lumeofs join"
+                                               : storage_advice(key),
+                   key["role"].text() == "client" ? " && lumeofs upgrade mount" : "",
+                   key["replaces"].text());
         return secret_text(key);
     });
 }

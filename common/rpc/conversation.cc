@@ -168,9 +168,8 @@ Status Conversation::hear_answer(View hello) {
     peer_.login = {};
     LFS_TRY(check_hello(own_, peer_));
     if (!pass_ && message.refusal == Errc::acces)
-        return Status(
-            Errc::acces,
-            describe(peer_) + " requires a key, but this program has none: lumeofs join TOKEN");
+        return Status(Errc::acces,
+                      describe(peer_) + " requires a key, but this program has none: lumeofs join");
     if (message.refusal != Errc::ok) return refused(message.refusal, own_, peer_);
     if (pass_ && (peer_.role != pass_->role || (pass_->node && peer_.node != pass_->node)))
         return Status(Errc::protocol, "an unexpected server responded: " + describe(peer_));

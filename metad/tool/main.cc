@@ -340,7 +340,7 @@ Status force_single(const Given& given) {
     image.lost = std::exchange(image.others, {});
     LFS_ASSIGN(const std::string aside, held->refound(std::move(image), {}));
     tell_aside(aside);
-    tell_next(name, "Add new metads with lumeofs join TOKEN --metad.");
+    tell_next(name, "Add new metads with lumeofs join --metad.");
     return {};
 }
 

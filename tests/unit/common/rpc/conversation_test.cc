@@ -286,7 +286,7 @@ TEST_CASE("login: those with keys and those without") {
     Call without(kClient, std::nullopt, cluster_keys());
     CHECK(without.is_refused_early());
     CHECK(without.dialler.status.text().ends_with(
-        "requires a key, but this program has none: lumeofs join TOKEN"));
+        "requires a key, but this program has none: lumeofs join"));
     CHECK(Call(kClient, pass_of(kClient), nullptr).talk().code() == Errc::nosys);
 
     // As an older release answers, or somebody on the path.
