@@ -115,8 +115,6 @@ Status HostReplacement::read_token() {
         return Status(Errc::inval,
                       format("this needs a token. Run on a metad host: {}", kTokenCommand));
     }
-    if (typed_["admin_token"].text() == "-" && isatty(STDIN_FILENO) == 1)
-        fmt::print(stderr, "token: ");
     const Result<Invitation> read = read_invitation(typed_, typed_["admin_token"].text());
     if (!read) return Status(Errc::inval, read.status().text());
     if (read->token.role != Role::admin)

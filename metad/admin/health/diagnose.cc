@@ -100,7 +100,7 @@ void look_at_absent(const Facts& facts, const ChunkdFacts& node, Problems& found
             problem.next.front(),
             {"if the metads were restored with an outdated cluster.key, see docs/BACKUP.md", ""},
             {"if its own log says that its key is refused, give it a new one (docs/KEYS.md)",
-             format("lumeofs join TOKEN --node {}", node.id.value)}};
+             format("lumeofs join --node {}", node.id.value)}};
     }
     found.push_back(std::move(problem));
 }
