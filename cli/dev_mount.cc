@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <fstream>
 #include <vector>
 
 #include "cli/process.h"
@@ -25,6 +26,16 @@ void detach(const std::string& directory) {
     if (umount2(directory.c_str(), MNT_DETACH) == 0) return;
     ignore(run_program({{"fusermount3", "-u", "-z", directory}, ""}, 5 * kSecond),
            "is_mounted() shows whether it worked");
+}
+
+// With its client, which would outlive the guard and wait for a cluster that is being stopped.
+void kill_mount(pid_t guard) {
+    const std::string number = std::to_string(guard);
+    std::ifstream children("/proc/" + number + "/task/" + number + "/children");
+    std::vector<pid_t> processes = {guard};
+    for (pid_t child = 0; children >> child;) processes.push_back(child);
+    for (const pid_t pid : processes) kill(pid, SIGKILL);
+    wait_for_end(guard, 10 * kSecond);
 }
 
 std::string joined(const std::vector<std::string>& parts) {
@@ -125,8 +136,7 @@ Status unmount_cluster(const std::string& dir, const DevShape& shape, bool clust
         if (cluster_runs) {
             status = Status(Errc::io, "the mount process did not exit and was killed");
         }
-        kill(pid, SIGKILL);
-        wait_for_end(pid, 10 * kSecond);
+        kill_mount(pid);
     }
     if (is_mounted(shape.mount)) detach(shape.mount);
     if (is_mounted(shape.mount)) return Status(Errc::io, "cannot unmount " + shape.mount);

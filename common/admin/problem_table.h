@@ -213,7 +213,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
      Concern::advice,
      "A client reaches the leader, but has been unable to store buffered writes for 10 seconds.",
      "Programs on that mount wait. The data exists only in the client's memory.",
-     "Do not kill or unmount the client. Start the chunk servers that are down, or fix the "
+     "Do not kill the client or its host. Start the chunk servers that are down, or fix the "
      "firewall or route between them and the client."},
     {"WRITER_DORMANT",
      Severity::warning,
@@ -244,8 +244,9 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "client changed the same files during an outage.",
      "Files and directories may lack those changes. If no call could report the loss, its author "
      "is fenced: renames, links and removals fail with EIO.",
-     "Check the output of the programs that ran on that mount. Then end the author's service, "
-     "container or login session, or run `lumeofs sync --accept-loss MOUNTPOINT` on that host as "
+     "Check the output of the programs that ran on that mount. Then write the listed files anew "
+     "or remove them, end the author's service, container or login session, or run "
+     "`lumeofs sync --accept-loss MOUNTPOINT` on that host as "
      "the author or root. Without a fence, the notice ends an hour after the crash."},
     {"FILES_RECOVERED",
      Severity::warning,
