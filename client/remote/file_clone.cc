@@ -9,6 +9,7 @@
 #include "client/base/view_numbers.h"
 #include "client/remote/data_clone.h"
 #include "client/remote/inside.h"
+#include "common/base/inode_flags.h"
 
 namespace lumeofs::client {
 
@@ -52,6 +53,9 @@ private:
         discard();
         LFS_ASSIGN(from_, fs_.open(source));
         LFS_ASSIGN(const Attr before, attributes_of_source());
+        // The clone would be marked too, and so could not get its name.
+        if ((before.flags & InodeFlags::kLostData) != 0)
+            return Status(Errc::io, "the source has lost data; write it anew, or `touch` it");
         LFS_ASSIGN(to_,
                    in_.call<Result<Opened>>(&Vfs::create,
                                             directory_,

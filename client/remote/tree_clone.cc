@@ -24,6 +24,7 @@ public:
             in_.loop, [&](auto done) { std::invoke(method, *in_.vfs, root_, args..., done); });
     }
     Status copy(const Attr& from, InodeId dir, const std::string& name);
+    Status mark_copies();  // last, because a marked file gets no further name
     Status remove(InodeId dir, const std::string& name);
 
     uint64_t bytes = 0, incomplete = 0;
@@ -39,7 +40,28 @@ private:
     const Caller root_;
     bool at_top_ = true;
     std::map<InodeId, InodeId> linked_;  // files with several names, and their clones
+    std::vector<InodeId> to_mark_;       // clones of files that have lost data
 };
+
+namespace {
+
+void set_loss_mark(Vfs& vfs, const Caller& caller, const Attr& file, const StatusDone& done) {
+    wire::SetAttrT op;
+    op.ino = file.ino.value;
+    op.lost_at_version = file.version;
+    vfs.parts().changes.carry_out(
+        caller, op, [done](const MetaAnswer& answer) { done(answer.status); });
+}
+
+}  // namespace
+
+Status RemoteFs::TreeClone::mark_copies() {
+    for (const InodeId ino : to_mark_) {
+        LFS_ASSIGN(const Attr copy, call<Result<Attr>>(&Vfs::getattr, ino, HandleId{}));
+        LFS_TRY(call<Status>(&set_loss_mark, copy));
+    }
+    return Status();
+}
 
 Status RemoteFs::TreeClone::copy_data(InodeId from, const Opened& to) {
     LFS_ASSIGN(const Opened source, call<Result<Opened>>(&Vfs::open, from, OpenMode::kAsStored));
@@ -79,8 +101,12 @@ Status RemoteFs::TreeClone::copy_attributes(const Attr& from, InodeId to) {
     if ((from.flags & InodeFlags::kDataPending) != 0) {
         rest.size = from.size;
         rest.data_pending = true;
-        ++incomplete;
     }
+    if ((from.flags & InodeFlags::kLostData) != 0) {
+        owner.mtime_now = true;  // ends the mark that shared chunks have brought along
+        to_mark_.push_back(to);
+    }
+    if ((from.flags & (InodeFlags::kDataPending | InodeFlags::kLostData)) != 0) ++incomplete;
     LFS_TRY(call<Result<Attr>>(&Vfs::setattr, to, HandleId{}, owner).status());
     LFS_ASSIGN(const Bytes names, call<Result<Bytes>>(&Vfs::listxattr, from.ino));
     for (size_t at = 0; at < names.size();) {
@@ -142,6 +168,7 @@ Result<RemoteFs::Cloned> RemoteFs::clone_tree(const Attr& from, const std::strin
     const std::string& hidden = snapshot.name;
     Status status = work.copy(snapshot.top, above.ino, hidden);
     if (status.is_ok()) status = work.call<Status>(&Vfs::sync_all);
+    if (status.is_ok()) status = work.mark_copies();
     if (status.is_ok())
         status = work.call<Status>(
             &Vfs::rename, above.ino, hidden, above.ino, name, uint32_t{RENAME_NOREPLACE});

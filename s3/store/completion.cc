@@ -88,7 +88,12 @@ private:
             LFS_TRY(target.copy_from(*source, extent.range, offset));
             offset += extent.range.length;
         }
-        return target.finish_writing();
+        LFS_TRY(target.finish_writing());
+        if (!stored_.data || (stored_.data->attr.flags & InodeFlags::kLostData) == 0) return {};
+        // The copy may have inherited the mark, but only parts that were never finished lost data.
+        client::SetAttrs touch;
+        touch.mtime_now = true;
+        return upload_.fs->set_attributes(target.ino(), touch).status();
     }
 
     const Upload upload_;

@@ -123,11 +123,15 @@ uint64_t share(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, Ino
     return std::min(length, count * kChunkSize);
 }
 
-Reply save_clone_target(OpContext& ctx, const wire::CloneT& op, InodeRow& to) {
+Reply save_clone_target(OpContext& ctx,
+                        const wire::CloneT& op,
+                        const InodeRow& from,
+                        InodeRow& to) {
     drop_capability(ctx, to);
     if (op.clear_suid) to.mode = without_set_id(to.mode, in_group(ctx.caller, to.gid));
     to.mtime = FileTime::of(ctx.now_ns);
     count_data_change(ctx.t, to);
+    if (ctx.t.format().has(Feature::marked_copies)) to.flags |= from.flags & InodeFlags::kLostData;
     touch(to, ctx.now_ns);
     ctx.t.inodes.update(to);
     return reply_attr(to);
@@ -147,7 +151,7 @@ Reply clone_over(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, I
     if (Errc e = ctx.t.growers.load(to.ino) ? can_cut_tail(ctx.t, to) : Errc::ok; e != Errc::ok)
         return reply_error(e);
     const std::optional<uint64_t> next = replace_contents(ctx, op, from, to);
-    Reply reply = save_clone_target(ctx, op, to);
+    Reply reply = save_clone_target(ctx, op, from, to);
     reply.more = next.has_value();
     reply.changes = next.value_or(0);
     return reply;
@@ -175,7 +179,7 @@ static Reply clone(OpContext& ctx, const wire::CloneT& op) {
     to.is_inline = false;
     const uint64_t done = share(ctx, op, from, to);
     set_size(ctx.t, to, std::max(to.size, op.to_offset + done));
-    Reply reply = save_clone_target(ctx, op, to);
+    Reply reply = save_clone_target(ctx, op, from, to);
     reply.changes = done;
     return reply;
 }

@@ -102,6 +102,7 @@ void InodeCopy::copy_attributes() {
     to_.atime = from_.atime;
     to_.mtime = from_.mtime;
     to_.flags |= from_.flags & InodeFlags::kMayLackData;
+    if (t_.format().has(Feature::marked_copies)) to_.flags |= from_.flags & InodeFlags::kLostData;
 }
 
 }  // namespace lumeofs::metad

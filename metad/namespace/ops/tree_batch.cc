@@ -179,7 +179,9 @@ Reply TreeSteps::make_like(const wire::TreeStepT& step, const InodeRow& from) {
     if (job_.staging == 0) job_.staging = reply.attr->ino;
     if (from.is_regular()) job_.bytes += from.size;
     if (from.is_regular() && !from.is_inline) job_.shared_bytes += from.size;
-    if (from.has(InodeFlags::kDataPending)) ++job_.incomplete;
+    const bool is_marked =
+        from.has(InodeFlags::kLostData) && t_.format().has(Feature::marked_copies);
+    if (from.has(InodeFlags::kDataPending) || is_marked) ++job_.incomplete;
     return reply;
 }
 

@@ -3,11 +3,17 @@
 import base64
 import hmac
 import json
+import os
 import random
+import re
 import select
+import signal
+import subprocess
+from contextlib import suppress
+from pathlib import Path
 
 from gateways import response_on
-from lab import sh
+from lab import sh, until
 
 PART = 5 << 20
 
@@ -50,3 +56,39 @@ def a_copied_upload_lists_only_usable_parts(s):
     s.one.complete(key, upload, {number: s.one.put_part(key, upload, number, data)
                                  for number, data in parts.items()})
     assert s.two.call("GET", key).body == parts[1] + parts[2]
+
+
+def mark_as_lost(path):
+    """An evicted mount loses a write that would have changed nothing."""
+    sh("mkdir -p evicted")
+    guard = subprocess.Popen(["lumeofs-fuse", os.environ["LUMEOFS_METADS"], "evicted", "-f"])
+    until(lambda: os.path.ismount("evicted"))
+    client = int(sh(f"pgrep --parent {guard.pid}"))
+    session = re.search(r"session (\d+)", Path("evicted/.lumeofs/mount").read_text())[1]
+    # It starts now, because a new process would flush the descriptor that it inherits.
+    evictor = subprocess.Popen(f"read go; lumeofs client evict {session}", shell=True,
+                               stdin=subprocess.PIPE)
+    file = os.open(f"evicted/{path}", os.O_RDWR)
+    os.pwrite(file, os.pread(file, 1, 0), 0)
+    os.kill(client, signal.SIGSTOP)
+    evictor.communicate(b"\n", 60)
+    os.kill(client, signal.SIGCONT)
+    with suppress(OSError):
+        os.close(file)
+    sh("umount --internal-only evicted")
+    guard.wait(60)
+    sh(f"lumeofs file info /{path}", "has lost data")
+    sh("rm -r mnt/lost+found-0")
+
+
+def a_marked_file_is_not_copied_but_finished_parts_are(s):
+    data = random.randbytes(PART)
+    upload = s.one.start_upload(s.key)
+    etag = s.one.put_part(s.key, upload, 1, data)
+    mark_as_lost(sh(f"cd mnt; find buckets -path '*{upload}*' -name data").strip())
+    s.one.complete(s.key, upload, {1: etag})
+    s.has(data)
+    s.one.call("PUT", s.key, data[:9000])  # too small for its chunk to be shared
+    mark_as_lost(f"buckets/{s.key}")
+    s.one.call("PUT", s.bucket + "/copy", headers={"x-amz-copy-source": s.key}, expect=[500])
+    assert not (s.dir / "copy").exists()

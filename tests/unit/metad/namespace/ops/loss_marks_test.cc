@@ -141,6 +141,28 @@ TEST_CASE_FIXTURE(LossMarks, "loss mark: a change of the data or a touch clears 
     CHECK_ERRC(rename(kRoot, "lost", kRoot, "good"), ok);
 }
 
+TEST_CASE("loss mark: a file that gets the contents of a marked one has it too, from format 5") {
+    for (const uint64_t format : {4U, 5U}) {
+        for (const bool replaces : {false, true}) {
+            CAPTURE(format);
+            CAPTURE(replaces);
+            LossMarks fs(format);
+            fs.lost = fs.big_file(kRoot, "big", kMiB);
+            wire::CloneT op;
+            op.from = fs.lost;
+            op.to = fs.file(kRoot, "copy");
+            op.length = replaces ? 0 : kMiB;
+            op.replaces = replaces;
+            REQUIRE(fs.mutate(op).errc == 0);
+            CHECK((fs.attr(op.to).flags & InodeFlags::kLostData) == 0);
+            fs.mark();
+            REQUIRE(fs.mutate(op).errc == 0);
+            const auto renamed = static_cast<Errc>(fs.rename(kRoot, "copy", kRoot, "good").errc);
+            CHECK(renamed == (format == 5 ? Errc::io : Errc::ok));
+        }
+    }
+}
+
 TEST_CASE("loss mark: in format 3, a command is applied as by a metad that does not know it") {
     LossMarks fs(3);
     wire::SetAttrT op = fs.marking(wire::SetAttrBits::mode);
