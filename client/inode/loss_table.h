@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <map>
+#include <utility>
 
 #include "client/base/types.h"
 
@@ -41,9 +42,9 @@ struct LossKey {
 };
 
 struct LossEntry {
-    static constexpr uint8_t kWriteOnly = 1;  // exposure: its handle is
+    static constexpr uint8_t kWriteOnly = 1;  // exposure: its handle is, and its loss would fence
     static constexpr uint8_t kOfNames = 2;    // fence, sync_error: a directory operation was lost
-    static constexpr uint8_t kReported = 4;   // fence: it rests, since the last write has failed
+    static constexpr uint8_t kReported = 4;   // fence of release 0.4.0: the last write has failed
     static constexpr uint8_t kOfWriter = 8;   // sync_error: its handle can still write
     static constexpr uint8_t kKeepsPending = 16;  // mark: InodeFlags::kDataPending stays too
 
@@ -78,10 +79,12 @@ public:
     }
 
     void put(const LossKey& key, const LossEntry& entry) {
-        const auto [record, is_new] = records_.insert_or_assign(key, entry);
+        const auto [record, is_new] = records_.try_emplace(key, entry);
+        const bool has_new_flags = std::exchange(record->second, entry).flags != entry.flags;
         ++changes_;
-        // An exposure changes only its number, which means nothing to another process.
-        if (watcher_ && (is_new || !is_exposure(key.kind))) watcher_(key, &record->second);
+        // The number of an exposure means nothing to another process.
+        if (watcher_ && (is_new || has_new_flags || !is_exposure(key.kind)))
+            watcher_(key, &record->second);
     }
     void erase(LossKey key) {
         if (records_.erase(key) == 0) return;

@@ -28,7 +28,6 @@ uint64_t serial_of(const Losses::Counts& counts) { return counts.of_data + count
 bool is_lack_of_space(Errc error) { return error == Errc::nospc || error == Errc::dquot; }
 
 bool stops(const LossEntry& fence, Losses::Act act) {
-    if (fence.has(LossEntry::kReported)) return false;
     switch (act) {
         case Losses::Act::create: return fence.has(LossEntry::kOfNames);
         case Losses::Act::remove:
@@ -51,6 +50,13 @@ bool has_name(const Handle& file) { return !file.inode->held || file.inode->held
 
 void end_refusals(LossTable& lost, InodeId ino) {
     lost.erase_if(lost.of(LossKind::refusal, ino), [](const auto&, const auto&) { return true; });
+}
+
+// The loss of these changes will fence nobody while their handle is open. Handle 0 means all.
+void stop_fencing(LossTable& exposed, LossKind kind, InodeId ino, HandleId handle = 0) {
+    for (const auto& [key, entry] : exposed.of(kind, ino)) {
+        if (handle == 0 || key.handle == handle) exposed.put(key, {.number = entry.number});
+    }
 }
 
 Status dead_handle() { return {Errc::io, "the session was ended"}; }
@@ -114,9 +120,6 @@ void Losses::released(const Handle& file) {
     if (file.writer) closed(file);
     lost_.erase({LossKind::sync_error, file.ino, file.id});
     lost_.erase({LossKind::write_error, file.ino, file.id});
-    lost_.erase_if(lost_.of(LossKind::fence, file.ino), [&](const auto& key, const auto& fence) {
-        return key.handle == file.id && fence.has(LossEntry::kReported);
-    });
 }
 
 void Losses::names_committed(InodeId ino, uint64_t position) {
@@ -140,9 +143,11 @@ void Losses::data_renumbered(const Inode& inode) {
 
 void Losses::removed(InodeId ino) {
     end_refusals(lost_, ino);
+    discarded(ino, counts_);
     for (const LossKind kind : {LossKind::data, LossKind::appends}) {
         exposed_.erase_if(exposed_.of(kind, ino),
                           [](const auto& key, const auto&) { return key.handle == 0; });
+        stop_fencing(exposed_, kind, ino);
     }
 }
 
@@ -224,8 +229,6 @@ void Losses::raise_fence(const LossKey& key, uint8_t flags, Errc error) {
     if (const LossEntry* earlier = lost_.find(key)) {
         if (earlier->has(LossEntry::kOfNames)) fence.flags |= LossEntry::kOfNames;
         if (!is_lack_of_space(earlier->error)) fence.error = earlier->error;
-        // The write that reported the last piece's failure has also reported this one.
-        if (earlier->has(LossEntry::kReported)) fence.flags |= LossEntry::kReported;
     }
     lost_.put(key, fence);
 }
@@ -269,6 +272,13 @@ const Losses::Fences& Losses::distinct_fences() {
     return distinct_;
 }
 
+bool Losses::is_fenced_for(const Caller& caller, InodeId ino) const {
+    return std::ranges::any_of(lost_.of(LossKind::fence, ino), [&](const auto& fence) {
+        return !fence.second.has(LossEntry::kOfNames) &&
+               binds(policy_, fence.first.author, caller.author);
+    });
+}
+
 Status Losses::admit(const Caller& caller, Act act, InodeId subject, uint32_t inode_flags) {
     if (caller.recovers || lost_.all().empty()) return {};
     const LossEntry* mark = mark_of(subject);
@@ -277,16 +287,18 @@ Status Losses::admit(const Caller& caller, Act act, InodeId subject, uint32_t in
         refused(caller, subject, inode_flags);
         return marked_file(mark->error);
     }
+    const bool has_lost_data =
+        mark || (inode_flags & InodeFlags::kLostData) != 0 || is_fenced_for(caller, subject);
     if (act == Act::read) {
         const LossKey refusal{.kind = LossKind::refusal, .ino = subject, .author = caller.author};
         if (!mark && (inode_flags & kStoppingRenames) == 0) lost_.erase(refusal);
         if (planted_bug("client.marked_file_copied")) return {};
         if (lost_.find(refusal)) return marked_file(Errc::io);
-        if (!mark && (inode_flags & InodeFlags::kLostData) == 0) return {};
+        if (!has_lost_data) return {};
     }
     uint64_t spared = 0;  // the fences of this many losses
     if (act == Act::remove) {
-        if (mark || (inode_flags & InodeFlags::kLostData) != 0) return {};
+        if (has_lost_data) return {};
         if (const auto found = created_after_.find(subject); found != created_after_.end())
             spared = found->second + 1;
     }
@@ -297,6 +309,19 @@ Status Losses::admit(const Caller& caller, Act act, InodeId subject, uint32_t in
         return {Errc::io, "earlier changes were lost; see `lumeofs sync --accept-loss`"};
     }
     return {};
+}
+
+// A rename in a private directory can precede the loss of its file's data. The next attempt of the
+// same program then has to replace that file.
+Status Losses::admit_name(const Caller& caller, InodeId subject, InodeId victim) {
+    const auto stops_it = [&](const auto& fence) {
+        return (fence.first.ino != victim || fence.second.has(LossEntry::kOfNames)) &&
+               binds(policy_, fence.first.author, caller.author);
+    };
+    if (is_fenced_for(caller, victim) && !is_marked(subject) &&
+        std::ranges::none_of(lost_.of(LossKind::fence), stops_it))
+        return {};
+    return admit(caller, Act::rename, subject);
 }
 
 void Losses::refused(const Caller& caller, InodeId subject, uint32_t inode_flags) {
@@ -328,20 +353,23 @@ Status Losses::take(const LossKey& key) {
 Status Losses::tell_open(InodeId ino) { return take({LossKind::open_error, ino}); }
 
 // The kernel cuts a large write(2) in parts, and turns the error of a later one into a short write.
-// So a failure counts as reported only until the handle's next write succeeds.
+// So an error that ends a fence is given to the next write too.
 Status Losses::tell_write(const Handle& file) {
-    Status status =
-        file.inode->lost ? dead_handle() : take({LossKind::write_error, file.ino, file.id});
-    set_reported(file, !status.is_ok());
+    const LossKey key{LossKind::write_error, file.ino, file.id};
+    const LossEntry* entry = lost_.find(key);
+    if (!entry && !file.inode->lost) return {};
+    Status status = file.inode->lost ? dead_handle() : lost_earlier(entry->error);
+    // Further pieces of the same data may still fail.
+    for (const LossKind kind : kExposures) stop_fencing(exposed_, kind, file.ino, file.id);
+    if (!end_fences(file)) lost_.erase(key);
     return status;
 }
 
-void Losses::set_reported(const Handle& file, bool is_reported) {
-    for (const auto& [key, fence] : copy_of(lost_.of(LossKind::fence, file.ino))) {
-        if (key.handle != file.id || fence.has(LossEntry::kReported) == is_reported) continue;
-        const auto flags = static_cast<uint8_t>(fence.flags ^ LossEntry::kReported);
-        lost_.put(key, {flags, fence.error, fence.number});
-    }
+bool Losses::end_fences(const Handle& file) {
+    const uint64_t before = lost_.changes();
+    lost_.erase_if(lost_.of(LossKind::fence, file.ino),
+                   [&](const auto& key, const auto&) { return key.handle == file.id; });
+    return lost_.changes() != before;
 }
 
 Status Losses::check_handle(const Handle& file) const {
@@ -355,8 +383,7 @@ Status Losses::tell_fsync(const Handle& file) {
     if (status.is_ok()) return status;
     lost_.erase({LossKind::sync_error, file.ino, file.id});
     lost_.erase({LossKind::write_error, file.ino, file.id});
-    lost_.erase_if(lost_.of(LossKind::fence, file.ino),
-                   [&](const auto& key, const auto&) { return key.handle == file.id; });
+    end_fences(file);
     return status;
 }
 
@@ -391,8 +418,8 @@ Status Losses::check_unmount() const {
         const bool is_unheard = key.kind == LossKind::open_error ||
                                 (key.kind == LossKind::sync_error && key.ino &&
                                  entry.has(LossEntry::kOfNames | LossEntry::kOfWriter));
-        const bool is_fence = key.kind == LossKind::fence && stops(entry, Act::rename);
-        if (is_fence || (is_unheard && !is_known)) return lost_earlier(entry.error);
+        if (key.kind == LossKind::fence || (is_unheard && !is_known))
+            return lost_earlier(entry.error);
     }
     return {};
 }
@@ -437,10 +464,23 @@ void Losses::created(InodeId ino, const Counts& began) {
     created_after_[ino] = serial_of(began);
 }
 
+// A loss during the call is one that its caller cannot have known of.
+void Losses::discarded(InodeId ino, const Counts& began) {
+    if (planted_bug("client.fence_outlives_file")) return;
+    lost_.erase_if(lost_.of(LossKind::fence, ino), [&](const auto&, const auto& fence) {
+        return !fence.has(LossEntry::kOfNames) && fence.number <= serial_of(began);
+    });
+}
+
+// Nobody has removed a file whose creation was lost.
+void Losses::found_missing(InodeId ino) {
+    const LossEntry* error = lost_.find({LossKind::sync_error, ino});
+    if (!error || !error->has(LossEntry::kOfNames)) removed(ino);
+}
+
 std::vector<FenceStatus> Losses::fences() const {
     std::map<Author, FenceStatus> by_author;
     for (const auto& [key, fence] : lost_.of(LossKind::fence)) {
-        if (fence.has(LossEntry::kReported)) continue;
         FenceStatus& status = by_author[key.author];
         status.author = key.author;
         status.binds_all = policy_ == OnLoss::mount;
@@ -497,6 +537,8 @@ void Losses::visit(const LossTable::Watcher& visitor) const {
 
 void Losses::restore(const LossKey& key, LossEntry entry) {
     if (key.kind == LossKind::fence && policy_ == OnLoss::go_on) return;
+    if (key.kind == LossKind::fence && entry.has(LossEntry::kReported))
+        return lost_.put({LossKind::write_error, key.ino, key.handle}, {0, entry.error});
     if (key.kind == LossKind::fence) entry.number = 0;
     (is_exposure(key.kind) ? exposed_ : lost_).put(key, entry);
 }

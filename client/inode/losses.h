@@ -9,11 +9,15 @@
 //       link nothing. After a lost directory operation, the author can create nothing either.
 //   L4  A fence binds no other user, unless it is root's. It spares the removal of files that were
 //       created later, and a lack of space never stops a removal.
-//   L5  A copy has no mark. So a marked file cannot be opened read-only by an author who is
-//       fenced, or who has failed to rename or link it. Others can: databases recover from it.
+//   L5  A program's copy has no mark. So a marked file cannot be opened read-only by an author who
+//       is fenced, or who has failed to rename or link it. Others can: databases recover from it.
+//       Nor can an author open a file for whose lost appends it is fenced.
+//   L6  A fence for lost data ends with its files: when each is removed, emptied or touched. The
+//       author may always do that, and may rename another file over the last of them.
 //
 // A failed write-back, a conflict after an outage and a crash all turn exposures into losses here.
 // Each kind of call then receives the error once: a reader does not use up that of an fsync.
+// Losses is large on purpose: it is the only place that decides what may follow a loss.
 // single-thread: the loop.
 #pragma once
 
@@ -74,6 +78,8 @@ public:
 
     // --- the rule. `subject` is the file that is removed, named or read, if that is known.
     Status admit(const Caller& caller, Act act, InodeId subject = {}, uint32_t inode_flags = 0);
+    // For a rename or link. `victim` is the file that would lose its name, if that is known.
+    Status admit_name(const Caller& caller, InodeId subject, InodeId victim);
     // A rename or link has failed, here or at the leader.
     void refused(const Caller& caller, InodeId subject, uint32_t inode_flags);
     const LossEntry* mark_of(InodeId ino) const { return lost_.find({LossKind::mark, ino}); }
@@ -106,6 +112,10 @@ public:
 
     // --- the end of fences
     void created(InodeId ino, const Counts& began);
+    void discarded(InodeId ino, const Counts& began);  // it was emptied or touched
+    void found_missing(InodeId ino);                   // the leader does not have it
+    // A write has failed with a predecessor's crash. The handle's next write fails too.
+    void write_failed(const Handle& file) { end_fences(file); }
     std::vector<FenceStatus> fences() const;  // one for each author
     void accept(uint32_t uid);                // root accepts those of all users
     void author_left(const Author& author, const Counts& seen);
@@ -125,7 +135,8 @@ private:
     const Fences& distinct_fences();
     void lose(const LossKey& exposure, uint8_t flags, Errc error, uint64_t foreign_version);
     void raise_fence(const LossKey& key, uint8_t flags, Errc error);
-    void set_reported(const Handle& file, bool is_reported);
+    bool is_fenced_for(const Caller& caller, InodeId ino) const;  // for its data
+    bool end_fences(const Handle& file);                          // false: it had none
     void put_error(const LossKey& key, uint8_t flags, Errc error);
     void fail_barriers(Errc error);
     Status take(const LossKey& key);

@@ -161,6 +161,7 @@ void Attributes::setattr(const Caller& caller,
                    const Result<Attr>& attr) {
             Losses& losses = inodes_.losses();
             if (attr) losses.rewritten(ino, wholly);
+            if (attr && wholly) losses.discarded(ino, before);
             // Nothing from before the loss is left in it.
             if (attr && attrs.size && wholly && losses.has(LossKind::fence))
                 losses.created(ino, before);

@@ -22,6 +22,10 @@ std::optional<Losses::Act> act_of(const wire::MutationOpUnion& op) {
     return std::nullopt;
 }
 
+bool may_take_name(const wire::MutationOpUnion& op) {
+    return op.AsUnlink() || (op.AsRename() && op.AsRename()->flags == 0);
+}
+
 }  // namespace
 
 void Changes::begin(const ChangePtr& change) {
@@ -69,10 +73,11 @@ Changes::Phase Changes::check(const ChangePtr& change) {
     Losses& losses = inodes_.losses();
     Status may = losses.check_names_since(change->began);
     if (const std::optional<Losses::Act> act = act_of(change->op); act && may.is_ok()) {
-        const std::optional<Attr>& victim = change->victim;
-        may = losses.admit(
-            change->caller, *act, victim ? victim->ino : InodeId{}, victim ? victim->flags : 0);
-        if (!may.is_ok() && act == Losses::Act::remove && !victim) {
+        const InodeId victim = change->victim ? change->victim->ino : InodeId{};
+        const uint32_t flags = change->victim ? change->victim->flags : 0;
+        may = act == Losses::Act::rename ? losses.admit_name(change->caller, {}, victim)
+                                         : losses.admit(change->caller, *act, victim, flags);
+        if (!may.is_ok() && !change->victim && may_take_name(change->op)) {
             find_victim(change);  // the fence may spare it
             return Phase::suspended;
         }
@@ -174,11 +179,13 @@ Changes::Phase Changes::submit(const ChangePtr& change) {
 // --- their parts
 
 void Changes::find_victim(const ChangePtr& change) {
-    const wire::UnlinkT& op = *change->op.AsUnlink();
-    names_.lookup({}, InodeId{op.parent}, op.name, [=, this](const MetaAnswer& found) {
+    const auto* unlink = change->op.AsUnlink();
+    const auto* rename = change->op.AsRename();
+    const InodeId dir{unlink ? unlink->parent : rename->new_parent};
+    names_.lookup({}, dir, unlink ? unlink->name : rename->new_name, [=, this](const auto& found) {
         const Result<Attr> attr = attr_of(found);
-        if (!attr) return change->done({attr.status(), {}});
-        change->victim = *attr;
+        if (!attr && unlink) return change->done({attr.status(), {}});
+        change->victim = attr ? *attr : Attr();
         run(change);
     });
 }
@@ -199,7 +206,8 @@ void Changes::after_data(const ChangePtr& change,
 void Changes::after_data(const ChangePtr& change, InodeId ino, const Task& then) {
     const InodePtr file = planted_bug("client.name_before_data") ? nullptr : inodes_.find(ino);
     const auto written = [=, this](const Status& flushed) {
-        const Status may = inodes_.losses().admit(change->caller, Losses::Act::rename, ino);
+        const InodeId victim = change->victim ? change->victim->ino : InodeId{};
+        const Status may = inodes_.losses().admit_name(change->caller, ino, victim);
         const Status status = may.is_ok() ? flushed : may;
         status.is_ok() ? then() : change->done({status, {}});
     };
@@ -360,7 +368,8 @@ void Changes::answer(Change& change, LogPlan plan) {
         if (!effect) continue;
         effect(*cache.kept_attr(ino), logged.time_ns);
         names_.kernel().changes(ino, change.caller.pid);
-        if (inodes_.find(ino)) answer.reply.changed.push_back(cache.wire_attr(ino));
+        const bool is_replaced = ino == plan.victim && ino != plan.subject;
+        if (is_replaced || inodes_.find(ino)) answer.reply.changed.push_back(cache.wire_attr(ino));
     }
     answer.reply.attr = cache.wire_attr(plan.subject);
     logged.subject = change.op.AsRename() || change.op.AsLink() ? plan.subject.value : 0;

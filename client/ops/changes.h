@@ -84,7 +84,7 @@ private:
         bool is_bulk = false;
         InodeId directory = {};  // whose lease may cover a change of attributes
 
-        std::optional<Attr> victim = {};  // of an Unlink; looked up only for a fenced caller
+        std::optional<Attr> victim = {};  // would lose its name; known only if fenced
         size_t leases_tried = 0;
         bool lease_refused = false;
         Phase next_data_phase = Phase::write_data;  // the earlier ones are not repeated

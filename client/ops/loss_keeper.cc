@@ -14,6 +14,11 @@ constexpr size_t kMarksUnderWay = 16;
 constexpr size_t kMarksNamed = 10;
 constexpr Nanos kMarkAgain = 10 * kSecond;
 
+bool is_deleted(const Result<Attr>& attr) {
+    return attr ? attr->nlink == 0 && (attr->flags & InodeFlags::kLinkable) == 0
+                : attr.code() == Errc::noent || attr.code() == Errc::stale;
+}
+
 }  // namespace
 
 void LossKeeper::tick() {
@@ -26,7 +31,11 @@ void LossKeeper::tick() {
         return !one.second.is_asked &&
                std::ranges::count(standing, one.first, &FenceStatus::author) == 0;
     });
-    for (const FenceStatus& fence : standing) look_for(fence);
+    for (const FenceStatus& fence : standing) {
+        look_for(fence);
+        if (!fence.stops_creation && looking_for_files_.insert(fence.author).second)
+            look_for_files(fence.author, fence.inodes);
+    }
 }
 
 // --- marks
@@ -69,11 +78,9 @@ void LossKeeper::on_attributes(InodeId ino, const MetaAnswer& answer) {
     Losses& losses = inodes_.losses();
     const Result<Attr> attr = attr_of(answer);
     const LossEntry* mark = losses.mark_of(ino);
-    const bool is_gone = attr ? attr->nlink == 0 && (attr->flags & InodeFlags::kLinkable) == 0
-                              : attr.code() == Errc::noent || attr.code() == Errc::stale;
     const bool is_rewritten =
         attr && mark && mark->number != 0 && attr->data_version >= mark->number;
-    if (is_gone || is_rewritten) losses.rewritten(ino, is_gone);
+    if (is_deleted(attr) || is_rewritten) losses.rewritten(ino, is_deleted(attr));
     if (!losses.is_marked(ino) || !is_settled(ino)) return end_try(ino, false);
     if (!attr) return end_try(ino, true);
     losses.bind_mark(ino, attr->data_version + 1);
@@ -131,6 +138,18 @@ void LossKeeper::look_for(const FenceStatus& fence) {
             error, "{}; to go on, run `lumeofs sync --accept-loss` on this mount", named.text());
     };
     options_.find_author(fence.author, lifetime_.guard(found));
+}
+
+// One file that still exists keeps the fence, so the others need no request.
+void LossKeeper::look_for_files(const Author& author, std::vector<InodeId> files) {
+    if (files.empty()) return void(looking_for_files_.erase(author));
+    const InodeId ino = files.back();
+    files.pop_back();
+    names_.getattr({}, ino, [=, this](const MetaAnswer& answer) {
+        if (!is_deleted(attr_of(answer))) return look_for_files(author, {});
+        inodes_.losses().found_missing(ino);
+        look_for_files(author, files);
+    });
 }
 
 std::vector<FenceStatus> LossKeeper::fences() const {

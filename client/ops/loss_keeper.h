@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // LossKeeper: the background work after a loss (inode/losses.h). It moves marks into the cluster,
-// where they bind all hosts, and ends the fences of authors who have left.
+// where they bind all hosts, and ends the fences of authors who have left, or whose files other
+// hosts have removed.
 //
 // A mark is set only on the version of the inode that was just read, so it never follows a rewrite.
 // A cluster that does not take a mark leaves it to this mount. single-thread: the loop.
@@ -45,6 +46,7 @@ private:
     void on_attributes(InodeId ino, const MetaAnswer& answer);
     void end_try(InodeId ino, bool is_refused, bool is_final = false);
     void look_for(const FenceStatus& fence);
+    void look_for_files(const Author& author, std::vector<InodeId> files);
 
     Loop& loop_;
     KnownNames& names_;
@@ -54,6 +56,7 @@ private:
     InodeId next_;  // of the present pass over the marks
     std::map<InodeId, Refusal> refusals_;
     std::map<Author, Group> groups_;
+    std::set<Author> looking_for_files_;
     Lifetime lifetime_;
 };
 

@@ -61,6 +61,12 @@ Status Writer::tell_loss(const Handle& file, Way way) {
     return way == Way::of_page && !file.inode->lost ? Status() : losses_.tell_write(file);
 }
 
+// A write that was waiting when its file was lost reports that loss too.
+Status Writer::failure(const Caller& caller, const Handle& file, Way way, const Status& status) {
+    if (caller.waits()) ignore(tell_loss(file, way), "the caller gets the first error");
+    return status;
+}
+
 void Writer::write(const Caller& caller,
                    const HandlePtr& file,
                    const WriteJob& job,
@@ -79,7 +85,7 @@ void Writer::write(const Caller& caller,
     ++inode->opens.pending;
     const auto leased = [=, this](const Status& status) {
         --inode->opens.pending;
-        if (!status.is_ok()) return done(status);
+        if (!status.is_ok()) return done(failure(caller, *file, job.way, status));
         if (caller.waits()) admit(caller, file, job, done);
     };
     leases_.need_write(inode, leased, span);
@@ -146,7 +152,8 @@ void Writer::admit(const Caller& caller,
         inode->unwritten.touch();
         flusher_.account(inode);
         return flusher_.flush(inode, [=, this](const Status& status) {
-            status.is_ok() ? write(caller, file, again, done) : done(status);
+            if (!status.is_ok()) return done(failure(caller, *file, again.way, status));
+            write(caller, file, again, done);
         });
     }
     has_begun(caller.fate);
@@ -175,17 +182,20 @@ void Writer::admit(const Caller& caller,
         losses_.buffered(caller, *file, job.at_end && (file->flags & OpenMode::kTruncate) == 0);
     flusher_.account(inode);
     leases_.note_write(*inode, size);
-    if (is_through) return write_through(file, job, done);
+    if (is_through) return write_through(caller, file, job, done);
     done(size);
     flusher_.pump(inode);  // full pieces go out at once
     quotas_.commit_if_due(inode);
 }
 
-void Writer::write_through(const HandlePtr& file, const WriteJob& job, const Done<uint64_t>& done) {
+void Writer::write_through(const Caller& caller,
+                           const HandlePtr& file,
+                           const WriteJob& job,
+                           const Done<uint64_t>& done) {
     const InodePtr inode = file->inode;
     const uint64_t size = job.data.size(), before = inode->pages.failures;
     const auto flushed = [=, this, way = job.way](const Status& status) {
-        if (!status.is_ok()) return done(status);
+        if (!status.is_ok()) return done(failure(caller, *file, way, status));
         if (way == Way::of_page && inode->pages.failures != before)
             return done(inode->pages.last_failure);
         const Status lost = tell_loss(*file, way);

@@ -71,6 +71,7 @@ public:
 private:
     bool batches_pages(const Inode& inode) const;
     Status tell_loss(const Handle& file, Way way);
+    Status failure(const Caller& caller, const Handle& file, Way way, const Status& status);
     void admit(const Caller& caller,
                const HandlePtr& file,
                const WriteJob& job,
@@ -84,7 +85,10 @@ private:
                      const HandlePtr& file,
                      WriteJob job,
                      const Done<uint64_t>& done);
-    void write_through(const HandlePtr& file, const WriteJob& job, const Done<uint64_t>& done);
+    void write_through(const Caller& caller,
+                       const HandlePtr& file,
+                       const WriteJob& job,
+                       const Done<uint64_t>& done);
     bool writes_through(const Handle& file, const WriteJob& job) const;
 
     MetaClient& meta_;

@@ -142,6 +142,9 @@ RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags) 
     const auto* write = arguments_of<fuse_write_in>(request, size);
     facts.is_page =
         request.opcode == FUSE_WRITE && write && (write->write_flags & FUSE_WRITE_CACHE) != 0;
+    if (request.opcode == FUSE_WRITE && write && !facts.is_page) facts.written_handle = write->fh;
+    const auto* copy = arguments_of<fuse_copy_file_range_in>(request, size);
+    if (request.opcode == FUSE_COPY_FILE_RANGE && copy) facts.written_handle = copy->fh_out;
     facts.runs_once = changes && !facts.is_page;
     facts.may_have_run = facts.runs_once && (request.unique & kIsResent) != 0;
     facts.depends_on_user = (changes && request.opcode != FUSE_WRITE) ||
@@ -232,10 +235,10 @@ bool probe_request(int fd, uint64_t unique) {
     return write(fd, &header, sizeof header) >= 0 || errno != ENOENT;
 }
 
-void fail_request(int fd, uint64_t unique) {
+bool fail_request(int fd, uint64_t unique) {
     fuse_out_header reply = {sizeof reply, -EIO, unique};
     const iovec part = {&reply, sizeof reply};
-    send_reply(fd, &part, 1);
+    return send_reply(fd, &part, 1) >= 0;
 }
 
 // FUSE has no notification for a size. A STORE raises it before it copies; this one has no byte to

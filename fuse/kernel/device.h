@@ -55,6 +55,7 @@ struct RawFacts {
     bool is_page = false;               // the write-back of a mapping
     bool runs_once = false;             // any other change
     bool may_have_run = false;          // such a change that a crashed client had received
+    uint64_t written_handle = 0;        // of a program's write or copy_file_range
     bool waits_for_lock = false;
     bool opens = false;
     bool depends_on_user = false;
@@ -85,7 +86,7 @@ bool resend_requests(int fd);
 // Whether a request that was read still waits for its reply. If its caller has got a signal, the
 // kernel delivers the INTERRUPT again.
 bool probe_request(int fd, uint64_t unique);
-void fail_request(int fd, uint64_t unique);  // with EIO
+bool fail_request(int fd, uint64_t unique);  // with EIO; false: it had ended
 
 // As writev(2). The program whose reply is refused would wait for ever, and could not be killed:
 // its request ends with EIO instead. One that is gone (ENOENT, ENODEV) waits for nothing.

@@ -110,6 +110,8 @@ void Session::serve(const Task& usable) {
         if (is_successor_) forget_attributes(vfs_.root());
         upgrade_.answer_inherited(
             [&](iovec* parts, int count) { write_reply(device, parts, count, this); });
+        for (const client::HandleId handle : std::exchange(failed_writes_, {}))
+            write_failed(handle);
         for (Bytes& request : std::exchange(inherited_, {})) dispatch(request);
         loop_.watch(device, [this] { receive(); });
         const auto kubelet = std::make_shared<KubeletWaits>(vfs_, options_);
@@ -256,13 +258,22 @@ void Session::dispatch(std::span<uint8_t> request) {
     if (stops_at_barrier(request)) return;
     auto* header = reinterpret_cast<fuse_in_header*>(request.data());
     raw_ = read_raw(*header, request.size(), init_flags_);
-    if (raw_.may_have_run) return fail_request(fuse_session_fd(session_), header->unique);
+    if (raw_.may_have_run) {
+        if (fail_request(fuse_session_fd(session_), header->unique))
+            write_failed(raw_.written_handle);
+        return;
+    }
     dispatched_ = request;
     ++requests_;
     fuse_buf buffer = {};
     buffer.mem = header;
     buffer.size = header->len;
     fuse_session_process_buf(session_, &buffer);
+}
+
+void Session::write_failed(client::HandleId handle) {
+    if (const client::HandlePtr file = vfs_.parts().handle(handle))
+        vfs_.parts().losses().write_failed(*file);
 }
 
 size_t Session::unrepeatable_requests() const {

@@ -63,7 +63,7 @@ public:
 
     // --- session_start.cc; all but abort() and restore() are for the main thread
     Status mount();  // through the guard
-    void unmount();
+    void unmount();  // without a guard, it only ends the connection
     // Takes the kernel's connection out of a packet of the guard, and answers or replays its INIT.
     Status connect(GuardPacket& packet);
     // Reads the ledger of a crashed client, and takes over its unanswered requests.
@@ -214,6 +214,8 @@ private:
     void start_kernel_caches(Task done);
     void lead_second_try(const RequestPtr& request, InodeId directory, Task then);
     bool stops_at_barrier(View request);
+    void recover_request(Bytes request, wire::SavedMountT* state);
+    void write_failed(client::HandleId handle);  // because a predecessor has crashed; 0: none
     void receive();
     void receive_batch();
     bool await_request();
@@ -248,7 +250,8 @@ private:
     ReplayBarrier barrier_;
     std::unique_ptr<ChangeEvents> events_;
     LiveUpgrade upgrade_{loop_, *this, guard_};
-    std::vector<Bytes> inherited_;  // requests that a predecessor has left
+    std::vector<Bytes> inherited_;                 // requests that a predecessor has left
+    std::vector<client::HandleId> failed_writes_;  // from its journal
     SharedMemory ledger_memory_;
     std::unique_ptr<client::CrashLedger> ledger_;
     std::unique_ptr<RequestJournal> journal_;  // with a ledger, unless the kernel resends requests

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The part of Session that connects to the kernel, as a mount's first client or as a successor.
+#include <fcntl.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -47,19 +48,6 @@ void report_lost_pages(uint64_t ino, wire::SavedClientT* state) {
     loss.errc = losses.last_errc;
 }
 
-// Fails a request from the journal, or adds it to those that this client is to serve.
-void recover_request(int device, const InitFlags& flags, Bytes request, wire::SavedMountT* state) {
-    Bytes parsed = request;  // read_raw() rewrites it
-    auto& header = *reinterpret_cast<fuse_in_header*>(parsed.data());
-    const bool is_whole = header.len == request.size();
-    const RawFacts facts = read_raw(header, parsed.size(), flags);
-    // Even if it has ended: a client that died before it had a ledger may have failed it.
-    if (facts.is_page) report_lost_pages(facts.node, state->client.get());
-    if (facts.is_page || facts.runs_once || !is_whole) return fail_request(device, header.unique);
-    if (probe_request(device, header.unique))
-        wire::append(state->requests).bytes = std::move(request);
-}
-
 }  // namespace
 
 Status Session::mount() {
@@ -76,6 +64,11 @@ Status Session::mount() {
 void Session::unmount() {
     guard_.send(GuardLink::Kind::unmount);
     if (!guard_.await({GuardLink::Kind::done})) abort();
+    // This process may stay for long. Its descriptors would keep a connection that cannot be
+    // aborted, and delay auto_unmount. Other threads still use the number of the device.
+    const OwnedFd null(open("/dev/null", O_RDWR | O_CLOEXEC));
+    if (session_ && null) dup3(null.get(), fuse_session_fd(session_), O_CLOEXEC);
+    lifeline_ = {};
 }
 
 Status Session::connect(GuardPacket& packet) {
@@ -178,6 +171,22 @@ void Session::start_notifier() {
     });
 }
 
+// Fails a request from the journal, or adds it to those that this client is to serve.
+void Session::recover_request(Bytes request, wire::SavedMountT* state) {
+    const int device = fuse_session_fd(session_);
+    Bytes parsed = request;  // read_raw() rewrites it
+    auto& header = *reinterpret_cast<fuse_in_header*>(parsed.data());
+    const bool is_whole = header.len == request.size();
+    const RawFacts facts = read_raw(header, parsed.size(), init_flags_);
+    // Even if it has ended: a client that died before it had a ledger may have failed it.
+    if (facts.is_page) report_lost_pages(facts.node, state->client.get());
+    if (facts.is_page || facts.runs_once || !is_whole) {
+        if (fail_request(device, header.unique)) failed_writes_.push_back(facts.written_handle);
+    } else if (probe_request(device, header.unique)) {
+        wire::append(state->requests).bytes = std::move(request);
+    }
+}
+
 Result<wire::SavedMountT> Session::recover(OwnedFd ledger) {
     LFS_ASSIGN(const SharedMemory memory, SharedMemory::map(std::move(ledger)));
     if (memory.bytes().size() < ledger_offset(init_flags_))
@@ -188,11 +197,10 @@ Result<wire::SavedMountT> Session::recover(OwnedFd ledger) {
     wire::SavedMountT state;
     state.client = std::make_unique<wire::SavedClientT>(std::move(saved));
     client::CrashLedger::read_generations(ledger_records(memory, init_flags_), &state);
-    const int fd = fuse_session_fd(session_);
     if (!init_flags_.resends()) {
         LFS_ASSIGN(std::vector<Bytes> requests, RequestJournal::read(memory.bytes()));
-        for (Bytes& one : requests) recover_request(fd, init_flags_, std::move(one), &state);
-    } else if (!resend_requests(fd)) {
+        for (Bytes& one : requests) recover_request(std::move(one), &state);
+    } else if (!resend_requests(fuse_session_fd(session_))) {
         return Status(Errc::io,
                       std::string("the kernel does not repeat requests: ") + std::strerror(errno));
     }

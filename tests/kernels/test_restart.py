@@ -132,6 +132,23 @@ def test_queries_continue_and_changes_fail_and_no_page_is_lost_silently(mount, k
     assert until(lambda: sh(f"cat {client.path}/m")) == CONTENT.decode()
 
 
+@pytest.mark.parametrize("kernel", ["running", "6.1"])
+def test_a_write_that_the_restart_fails_reports_the_loss(mount, kernel):
+    client = mount(kernel)
+    metad = int(Path(os.environ["STATE"], "metad1.pid").read_text().split()[0])
+    (client.path / "old").touch()
+    file = os.open(client.path / "new", os.O_WRONLY | os.O_CREAT)
+    os.write(file, CONTENT)
+    with stopped(metad):
+        write = blocked(client, os.pwritev, file, [CONTENT], len(CONTENT), os.RWF_SYNC)
+        crash(client)
+    assert write.exception(170).errno == errno.EIO
+    with pytest.raises(OSError, match=os.strerror(errno.EIO)):
+        os.close(file)
+    os.rename(client.path / "old", client.path / "moved")
+    sh(f"{BUILD}/bin/lumeofs sync {client.path}", "were lost", 1)
+
+
 @pytest.fixture(scope="session")
 def crash_points(workplace):
     library = workplace / "crash_points.so"

@@ -24,6 +24,7 @@ bool LossBook::binds(const client::Author& fenced, const client::Author& caller)
 bool LossBook::may_refuse(const Call& call) const {
     return std::ranges::any_of(suspects_, [&](const auto& suspect) {
         const auto& [author, cause] = suspect;
+        if (author == call.author && fresh_starters_.contains(author)) return false;
         const bool is_bound = binds(author, call.author);
         switch (call.act) {
             case Act::none: return false;

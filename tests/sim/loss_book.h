@@ -6,7 +6,8 @@
 //   must  A change that is missing in the end, and that no call could report, has fenced its
 //         author from the next crash or barrier on. No act may succeed until the fence ends.
 //   may   Only an author with changes since the last barrier can be fenced by a fault. A call of
-//         anybody whom no such fence would bind has to succeed.
+//         anybody whom no such fence would bind has to succeed. Nor does an author's own fence
+//         excuse a call after it has emptied the only file of which it can have lost data.
 //
 // single-thread: the simulation.
 #pragma once
@@ -14,6 +15,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -73,6 +75,8 @@ public:
     // --- the end of fences
     void accepted(uint32_t uid);
     void left(const client::Author& author);
+    // The author changes one file, which it empties first, and all its names are durable at once.
+    void starts_afresh(const client::Author& author) { fresh_starters_.insert(author); }
     bool may_have_lapsed(const client::Author& author, Moment from, Moment to) const;
 
     // "" if no act has succeeded that the loss of `change` had to stop.
@@ -98,6 +102,7 @@ private:
     Moment settled_ = 0;             // the latest `from`
     std::map<client::Author, Moment> last_change_;
     std::map<client::Author, Cause> suspects_;  // may be fenced
+    std::set<client::Author> fresh_starters_;
     std::multimap<client::Author, Moment> fence_ends_;
     std::map<uint32_t, uint64_t> hazards_told_;  // by each user's last barrier
 };

@@ -8,6 +8,7 @@
 //   L3  A loss that no call could report stops its author, through further restarts (loss_book.h).
 //   L4  No other call fails. So a restart that lost nothing is invisible, one user does not fence
 //       another, and a full volume can be emptied.
+//   L6  Once a fault is over, a program that writes its file anew succeeds without help.
 //
 // single-thread: the simulation.
 #pragma once

@@ -317,6 +317,52 @@ private:
     uint8_t committed_ = kOld, attempted_ = kOld;
 };
 
+// It is an author of its own, so it has lost nothing else, and nobody accepts a loss for it.
+class Service : public ShellJob {
+public:
+    Service(ShellHost& host, Prng random)
+        : ShellJob(host,
+                   {kFirstId + static_cast<uint32_t>(host.last_pid),
+                    kFirstId + static_cast<uint32_t>(host.last_pid)},
+                   random) {
+        is_tracked_ = false;  // it destroys its earlier attempts
+        if (!host.is_sole_writer) host.book.starts_afresh(author_);
+    }
+
+    void start(const client::StatusDone& done) override { attempt(kAttempts, done); }
+
+    void check(const StoredFiles& stored) const override {
+        const auto ino = host_.cluster.leader()->state().resolve(top_.ino, state_.name);
+        if (!ino || host_.is_sole_writer) return;
+        if (!stored.contains(*ino) || stored.at(*ino).bytes != Bytes(2 * half_, 1))
+            fail(fmt::format("L2: {} was published, but is not whole", state_.name));
+    }
+
+private:
+    static constexpr uint32_t kFirstId = 10'000;
+    static constexpr int kAttempts = 8;
+
+    void attempt(int left, const client::StatusDone& done) {
+        run(script(), [=, this](const Status& status) {
+            if (status.is_ok() || left == 1) return done(Status());
+            sleep(kSecond)([=, this](const Status&) { attempt(left - 1, done); });
+        });
+    }
+
+    Command script() override {
+        return in_sequence({create(new_, kWriteOnly | client::OpenMode::kTruncate),
+                            write(new_, 1, half_),
+                            write(new_, 1, half_),
+                            sleep(kThought),
+                            close(new_),
+                            rename(new_, state_)});
+    }
+
+    const uint64_t half_ = random_.between(1, 10'000);
+    Path& new_ = path(top_, name_ + "-new");
+    Path& state_ = path(top_, name_ + "-state");
+};
+
 class Chore : public ShellJob {
 public:
     Chore(ShellHost& host, client::Author author, Prng random, OldFiles& old)
@@ -365,7 +411,7 @@ private:
 }  // namespace
 
 std::unique_ptr<ShellJob> make_job(ShellHost& host, client::Author author, Prng random) {
-    switch (random.below(10)) {
+    switch (random.below(12)) {
         case 0:
         case 1:
         case 2: return std::make_unique<Replacement>(host, author, random);
@@ -374,6 +420,8 @@ std::unique_ptr<ShellJob> make_job(ShellHost& host, client::Author author, Prng 
         case 5: return std::make_unique<Tree>(host, author, random);
         case 6: return std::make_unique<Claim>(host, author, random);
         case 7: return std::make_unique<Rotation>(host, author, random);
+        case 8:
+        case 9: return std::make_unique<Service>(host, random);
         default: return std::make_unique<Database>(host, author, random);
     }
 }

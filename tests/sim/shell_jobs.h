@@ -7,6 +7,7 @@
 //   Claim        two O_EXCL creations of one name: at most one succeeds
 //   Rotation     appends to a log, and renames it
 //   Database     transactions with a rollback journal: it recovers alone, and keeps each commit
+//   Service      repeats "empty, write, close, rename": a round without a new fault succeeds
 //   Chore        removes, truncates, links or renames an old file, which tests its author's fence
 //
 // single-thread: the simulation.

@@ -178,7 +178,7 @@ lumeo_planted(handover client.drain_keeps_pages client.drain_keeps_data client.h
     client.ledger_forgets_changes client.restart_trusts_ctime client.ledger_admits_old_release)
 lumeo_planted(handover client.loss_fences_nobody client.fence_binds_all_users client.full_volume_fenced
     client.marked_file_renamed client.ledger_forgets_fences client.synced_removal_logged
-    client.marked_file_copied FILE "*handover/loss*_test.cc")
+    client.marked_file_copied client.fence_outlives_file FILE "*handover/loss*_test.cc")
 lumeo_unit(overload overload MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(overload chunkd.removals_unheard)
 lumeo_unit(space space MESSAGES LINKS lumeo_client_fixture)

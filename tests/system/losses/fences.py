@@ -171,12 +171,12 @@ def full_disk(lab, _):
     assert anna.is_fenced(mount)
     anna.sh(here, "mv old moved", FENCED, 1)
     anna.sh(here, "truncate -s 0 spare; rm old spare new")
-    assert os.listdir("mnt/full") == ["data"]
+    assert os.listdir("mnt/full") == ["data"] and not anna.is_fenced(mount)
     resize_disks(lab, "4G")
     until(lambda: "SPACE_FULL" not in lab.problems())
     until(lambda: "recovery_pending 0" in Path("full/.lumeofs/mount").read_text(), 120)
-    anna.sh(here, "lumeofs sync --accept-loss .")
     anna.sh(here, "cat $INPUTS/1/7 >new; mv new data")
     assert Path("mnt/full/data").read_bytes() == NEW
+    anna.sh(here, "lumeofs sync .", "were lost", 1)
     mount.unmount()
-    return "its user cannot publish a short file, and can delete files"
+    return "its user cannot publish a short file, can delete files, and then goes on"

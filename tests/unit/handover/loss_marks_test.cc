@@ -77,7 +77,8 @@ TEST_CASE("a file that was lost after its close is replaced at the first attempt
 TEST_CASE("a writer that goes on after a failed write-back does not end the mark (L2)") {
     Losing t;
     const HandleId handle = t.lose_open_file(Cause::write_back, kWriteOnly);
-    CHECK(t.mount->write(handle, 2 * kPiece, kOneByte).code() == Errc::fbig);
+    for (int i = 0; i < 2; ++i)
+        CHECK(t.mount->write(handle, 2 * kPiece, kOneByte).code() == Errc::fbig);
     t.append(handle, 2 * kPiece);
     t.settle();
     t.append(handle, 3 * kPiece);
