@@ -8,6 +8,13 @@
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
+namespace {
+
+std::string with_cause(const std::string& awaited, const std::string& cause) {
+    return cause.empty() ? awaited : awaited + " and " + cause;
+}
+
+}  // namespace
 
 void Drain::prepare() {
     mount_.kernel().set_lending(false);
@@ -44,11 +51,11 @@ std::string Drain::step() {
         if (!has_pages && writes && inode->waiters.empty() && !may_be_appending(ino))
             mount_.leases_.wind_down(inode);
         if (has_pages || writes || inode->busy() || inode->opens.asking)
-            awaited = "inode " + ino.to_string() + " and " + mount_.waits_for(ino);
+            awaited = with_cause("inode " + ino.to_string(), mount_.waits_for(ino));
     }
     for (const auto& [serial, entry] : mount_.tracker.running()) {
         if (std::string_view(entry.name) != "read")
-            awaited = std::string(entry.name) + " and " + mount_.waits_for(entry.ino);
+            awaited = with_cause(entry.name, mount_.waits_for(entry.ino, entry.name, entry.fate));
     }
     if (!awaited.empty()) return awaited;
     const MetaClient& meta = mount_.meta_;

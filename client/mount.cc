@@ -14,6 +14,7 @@ namespace {
 
 constexpr Nanos kTick = 500 * kMillisecond;
 constexpr Nanos kStopPoll = 5 * kMillisecond;
+constexpr Nanos kChangesKept = kDay;         // as long as the leader keeps a dormant session
 constexpr size_t kDirectoriesTold = 65'536;  // to a new leader
 constexpr size_t kFencesReported = 16;
 constexpr size_t kFilesSaid = 20;  // lines of the log when a stop gives up
@@ -297,7 +298,7 @@ void Mount::report(wire::RenewT* renewal) {
         if (stalled <= std::max(renewal->stalled_ns, kDirtyAgeMax)) continue;
         // A write that only queues behind others is not stalled.
         if (!unwritten.allocation.under_way() && !unwritten.committing() &&
-            chunks_.waits_for(ino).empty())
+            !chunks_.is_retrying(ino))
             continue;
         renewal->stalled_ns = stalled;
         renewal->stalled_on = waits_for(ino);
@@ -417,7 +418,7 @@ void Mount::connect() {
     });
 }
 
-void Mount::stop(Nanos patience, StatusDone done) {
+void Mount::stop(Nanos patience, StatusDone done, std::function<bool()> keeps_trying) {
     files.close_at_once();
     tracker.give_up_all(Errc::canceled);
     atimes_.tell();
@@ -432,31 +433,50 @@ void Mount::stop(Nanos patience, StatusDone done) {
             if (status.is_ok()) status = losses().check_data_since(before);
             finish_stop(patience, status, done);
         };
-    wait_clean({patience}, cleaned);
+    wait_clean({patience, std::move(keeps_trying)}, cleaned);
 }
 
 // The patience begins again with each progress, so a slow cluster gets everything.
 void Mount::wait_clean(Stopping stopping, StatusDone done) {
-    Status status;
     NameLog& log = known_names_.log();
     log.hurry(log.end());
     directories_.give_all_back();
     Holdings held = holdings();
-    const uint64_t left = held.amount();
     held.mappings = 0;  // the kernel has ended the mount
-    if (held.salvaged > 0 && !salvage.progressing()) {
-        status = Status(Errc::io, "files could not be saved in a recovery directory");
-        held.salvaged = 0;
+    if (held.empty()) return done(Status());
+    // A file counts in `held` also if only its lease has yet to end.
+    const bool has_changes =
+        held.names + held.salvaged > 0 || held.marks ||
+        std::ranges::any_of(inodes_.all(), [](const auto& one) { return one.second->dirty(); });
+    const uint64_t left = held.amount() + (held.marks ? 1 : 0);
+    if (left < std::exchange(stopping.left, left)) stopping.progressed_at = loop_.now();
+    const Nanos stalled = loop_.now() - stopping.progressed_at;
+    if (!salvage.progressing()) held.salvaged = 0;
+    const bool is_stuck = held.empty() || stalled >= stopping.patience;
+    if (is_stuck) {
+        if (!has_changes || stalled >= kChangesKept || !stopping.keeps_trying ||
+            !stopping.keeps_trying()) {
+            say_unwritten();
+            return done(Status(Errc::io,
+                               held.empty() ? "files could not be saved in a recovery directory"
+                                            : "changes could not be written back in time"));
+        }
+        keep_changes(held, !std::exchange(stopping.has_stalled, true));
     }
-    const bool busy = !held.empty();
-    if (left < std::exchange(stopping.left, left)) stopping.until = loop_.now() + stopping.patience;
-    if (busy && loop_.now() >= stopping.until) {
-        say_unwritten();
-        return done(Status(Errc::io, "changes could not be written back in time"));
-    }
-    if (!busy) return done(status);
-    loop_.after(kStopPoll,
+    loop_.after(is_stuck ? kTick : kStopPoll,
                 [this, stopping, done = std::move(done)] { wait_clean(stopping, done); });
+}
+
+void Mount::keep_changes(const Holdings& held, bool is_news) {
+    if (is_news) {
+        say_unwritten();
+        LFS_LOG(error,
+                "the mount has ended, but this process keeps trying to write its last changes; "
+                "they are lost if it is killed, or if the host shuts down");
+    }
+    // No program can release its locks any more. They stay only while they may guard a change.
+    if (held.files + held.names > 0) return;
+    for (const auto& [id, file] : inodes_.handles()) locks.handle_closed(file->ino, id);
 }
 
 void Mount::say_unwritten() const {
@@ -464,12 +484,14 @@ void Mount::say_unwritten() const {
     for (const auto& [ino, inode] : inodes_.all()) {
         if (!inode->held || !inode->dirty()) continue;
         if (++files_said > kFilesSaid) continue;
+        const std::string awaited = waits_for(ino);
         LFS_LOG(error,
-                "inode {}: {} bytes and its size of {} are not written; it waited for {}",
+                "inode {}: {} bytes and its size of {} are not written{}{}",
                 ino.to_string(),
                 inode->unwritten.buffer().bytes() + inode->held->inline_data.size(),
                 inode->held->size,
-                waits_for(ino));
+                awaited.empty() ? "" : "; it waited for ",
+                awaited);
     }
     known_names_.log().say_left();
     if (!known_names_.log().empty())
@@ -493,9 +515,15 @@ void Mount::finish_stop(Nanos patience, const Status& status, StatusDone done) {
 
 // --- for people
 
-std::string Mount::waits_for(InodeId ino) const {
-    const std::string node = meta_.ready() ? chunks_.waits_for(ino) : std::string();
-    return node.empty() ? meta_.waits_for() : node;
+std::string Mount::waits_for(InodeId ino, std::string_view operation, const FatePtr& call) const {
+    constexpr std::string_view kWriting[] = {
+        "write", "flush", "fsync", "fallocate", "copy_file_range", "clone"};
+    if (!meta_.lease_valid()) return meta_.waits_for();  // nothing proceeds without it
+    std::string node;
+    if (operation == "read") node = chunks_.awaited_read(ino);
+    if (std::ranges::count(kWriting, operation) > 0) node = chunks_.awaited_write(ino);
+    if (!node.empty()) return node;
+    return meta_.waits_for(ino, call, known_names_.log().position_of(ino) != 0);
 }
 
 ClientStatus Mount::status() const {
@@ -542,8 +570,12 @@ std::vector<OpStatus> Mount::waiting() const {
     for (const auto& [serial, entry] : tracker.running()) {
         const Nanos waited = loop_.now() - entry.started;
         if (waited < kSlowRequest) continue;
-        waiting.push_back(
-            {entry.op, entry.name, entry.ino, entry.pid, waited, waits_for(entry.ino)});
+        waiting.push_back({entry.op,
+                           entry.name,
+                           entry.ino,
+                           entry.pid,
+                           waited,
+                           waits_for(entry.ino, entry.name, entry.fate)});
     }
     return waiting;
 }

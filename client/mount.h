@@ -36,7 +36,9 @@ public:
     Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options);
 
     void start(StatusDone done);
-    void stop(Nanos patience, StatusDone done);
+    // As Vfs::stop. While changes cannot be written, `keeps_trying` is asked repeatedly: they are
+    // kept for as long as it agrees, and the session can return.
+    void stop(Nanos patience, StatusDone done, std::function<bool()> keeps_trying = {});
     ClientStatus status() const;
     const wire::ExportT* exported() const { return meta_.exported(); }
     std::vector<OpStatus> waiting() const;
@@ -72,13 +74,19 @@ private:
     FlusherEvents flusher_events();
     struct Stopping {
         Nanos patience = 0;
-        Nanos until = 0;
+        std::function<bool()> keeps_trying;
+        Nanos progressed_at = 0;
         uint64_t left = UINT64_MAX;  // bytes, changes and files, at the last look
+        bool has_stalled = false;
     };
     void wait_clean(Stopping stopping, StatusDone done);
+    void keep_changes(const Holdings& held, bool is_news);
     void say_unwritten() const;  // to the log
     void finish_stop(Nanos patience, const Status& status, StatusDone done);
-    std::string waits_for(InodeId ino) const;
+    // For people: the request that this operation has in flight. "": none is known.
+    std::string waits_for(InodeId ino,
+                          std::string_view operation = "flush",
+                          const FatePtr& call = {}) const;
 
     OwnLoop loop_;
     const ClientOptions options_;

@@ -107,7 +107,8 @@ void write_status(RealLoop& loop, client::Vfs& vfs, const std::string& path) {
 void signal_thread(const sigset_t& signals,
                    Session& session,
                    RealLoop& loop,
-                   const std::atomic<bool>& ended) {
+                   const std::atomic<bool>& ended,
+                   std::atomic<bool>& host_shuts_down) {
     while (!ended) {
         int number = 0;
         if (sigwait(&signals, &number) != 0) continue;
@@ -118,10 +119,11 @@ void signal_thread(const sigset_t& signals,
         } else if (number == kSuccessorWaits) {
             loop.run_and_wait([&] { session.upgrade().start_for_guard(); });
         } else if (number == kGuardDied) {
+            LFS_LOG(error, "the guard has died: the mount ends, and its changes are written back");
+            session.stop();
             session.abort();
-            kill(getpid(), SIGKILL);
         } else {
-            await_mount_users(ended);
+            if (await_mount_users(ended)) host_shuts_down = true;
             session.stop();
         }
     }
@@ -329,22 +331,55 @@ int fail_to_mount(GuardLink& guard, const Status& why) {
     return fail(why);
 }
 
+// As stop_client(), but changes that make no progress are kept, and only the mount ends. They are
+// given up when the host shuts down, or for the Kubernetes driver, which has waited for them.
+Status stop_keeping_changes(Session& session,
+                            RealLoop& loop,
+                            const std::atomic<bool>& host_shuts_down) {
+    std::mutex mutex;  // guards the next two
+    std::optional<Status> outcome;
+    bool is_stalled = false;
+    std::condition_variable changed;
+    const auto keeps_trying = [&] {
+        std::lock_guard lock(mutex);
+        is_stalled = true;
+        changed.notify_one();
+        return !host_shuts_down && !session.options().is_shared;
+    };
+    const auto done = [&](const Status& status) {
+        std::lock_guard lock(mutex);
+        outcome = status;
+        changed.notify_one();
+    };
+    loop.run_and_wait([&] { session.vfs().parts().stop(kStopPatience, done, keeps_trying); });
+    std::unique_lock lock(mutex);
+    changed.wait(lock, [&] { return outcome || is_stalled; });
+    lock.unlock();
+    session.unmount();
+    lock.lock();
+    changed.wait(lock, [&] { return outcome.has_value(); });
+    return *outcome;
+}
+
 // Until the client has stopped. Returns the exit status.
 int serve(Session& session, RealLoop& loop, GuardLink& guard, const Task& usable) {
     const sigset_t signals = take_signals();
-    std::atomic<bool> stopped_serving = false;
-    std::thread watcher([&] { signal_thread(signals, session, loop, stopped_serving); });
+    std::atomic<bool> stopped_serving = false, host_shuts_down = false;
+    std::thread watcher(
+        [&] { signal_thread(signals, session, loop, stopped_serving, host_shuts_down); });
     if (!session.options().is_shared) prctl(PR_SET_PDEATHSIG, kGuardDied);
     const Task settle = [&] {
         if (!session.options().foreground) enter_mount_scope(session.options().mount_point);
         if (session.events()) loop.run_and_wait([&] { session.events()->start(); });
         usable();
     };
-    if (session.announce()) {
-        if (session.options().inotify)
-            loop.run_and_wait([&] { session.set_events(create_inotify_events(loop, session)); });
-        session.serve(settle);
+    if (!session.announce()) {
+        session.abort();
+        _exit(kExitFailed);  // it has acknowledged nothing, and a predecessor may continue (U2)
     }
+    if (session.options().inotify)
+        loop.run_and_wait([&] { session.set_events(create_inotify_events(loop, session)); });
+    session.serve(settle);
     // After a signal the mount is still there, and the kernel uses its names until they expire.
     Nanos cached_for = 0;
     if (session.stopping()) {
@@ -354,9 +389,8 @@ int serve(Session& session, RealLoop& loop, GuardLink& guard, const Task& usable
     session.stop();
     guard.send(GuardLink::Kind::stopping);
     poll(nullptr, 0, static_cast<int>(std::max<Nanos>(cached_for, 0) / kMillisecond));
-    const Status stopped = stop_client(loop, session.vfs(), kStopPatience);
+    const Status stopped = stop_keeping_changes(session, loop, host_shuts_down);
     if (!stopped.is_ok()) LFS_LOG(error, "unmounting lost data: {}", stopped.to_string());
-    session.unmount();
     stopped_serving = true;
     pthread_kill(watcher.native_handle(), SIGTERM);
     watcher.join();

@@ -46,13 +46,11 @@ void serve_until_unmounted(fusefs::Session& session) {
         int number = 0;
         while (sigwait(&signals, &number) != 0) {
         }
-        if (number != fusefs::kGuardDied) return session.stop();
-        session.abort();
-        kill(getpid(), SIGKILL);
+        session.stop();
+        if (number == fusefs::kGuardDied) session.abort();
     });
     prctl(PR_SET_PDEATHSIG, fusefs::kGuardDied);
     if (session.announce()) session.serve([] {});
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
     session.stop();
     pthread_kill(watcher.native_handle(), SIGTERM);
     watcher.join();

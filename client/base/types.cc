@@ -76,11 +76,12 @@ std::string ClientStatus::text() const {
     for (const InodeId ino : marked)
         lines += "marked: inode " + ino.to_string() + " has lost data\n";
     for (const auto& op : waiting) {
-        lines += fmt::format("waiting {} inode {} pid {} for {} ms: {}\n",
+        lines += fmt::format("waiting {} inode {} pid {} for {} ms{}{}\n",
                              op.name,
                              op.ino.value,
                              op.pid,
                              op.waited / kMillisecond,
+                             op.waits_for.empty() ? "" : ": ",
                              op.waits_for);
     }
     return lines;

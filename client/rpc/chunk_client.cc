@@ -499,18 +499,29 @@ std::map<InodeId, uint64_t> ChunkClient::unreachable() const {
     return nodes;
 }
 
-std::string ChunkClient::waits_for(InodeId ino) const {
+std::string ChunkClient::awaited_write(InodeId ino) const {
     for (const auto& [number, write] : writes_) {
-        if (write.ino != ino || write.tries < 2) continue;
-        const uint64_t node = write.node != 0 ? write.node : write.chunk->grant.members.front();
-        return chunkd_name(NodeId{node}) + " to take chunk " +
-               std::to_string(write.chunk->grant.chunk);
-    }
-    for (const auto& [serial, read] : reads_) {
-        if (read->ino != ino || read->rounds == 0) continue;
-        return "any member of chunk " + std::to_string(read->chunk->grant.chunk) + " to answer";
+        const wire::ChunkGrantT& grant = write.chunk->grant;
+        if (write.ino != ino || (write.node == 0 && grant.members.empty())) continue;
+        const uint64_t node = write.node != 0 ? write.node : grant.members.front();
+        return chunkd_name(NodeId{node}) + " to take chunk " + std::to_string(grant.chunk);
     }
     return {};
+}
+
+std::string ChunkClient::awaited_read(InodeId ino) const {
+    for (const auto& [serial, read] : reads_) {
+        if (read->ino != ino || !read->done) continue;
+        const std::string chunk = "chunk " + std::to_string(read->chunk->grant.chunk);
+        if (read->rounds > 0 || read->asked.empty()) return "any member of " + chunk + " to answer";
+        return chunkd_name(NodeId{read->asked.back()}) + " to send " + chunk;
+    }
+    return {};
+}
+
+bool ChunkClient::is_retrying(InodeId ino) const {
+    return std::ranges::any_of(
+        writes_, [ino](const auto& one) { return one.second.ino == ino && one.second.tries > 1; });
 }
 
 }  // namespace lumeofs::client

@@ -119,8 +119,10 @@ public:
     uint64_t requests_sent() const { return requests_sent_; }
     uint64_t retries() const { return retries_; }
     uint64_t corrupt_replies() const { return corrupt_replies_; }
-    // The node that an operation on the inode waits for, "" if none is known.
-    std::string waits_for(InodeId ino) const;
+    // For people: the inode's oldest transfer that has not ended. "": it has none.
+    std::string awaited_write(InodeId ino) const;
+    std::string awaited_read(InodeId ino) const;
+    bool is_retrying(InodeId ino) const;  // a write of the inode
     // The files with a write whose link has failed, and which no chunkd has answered since, each
     // with the chunkd of that link.
     std::map<InodeId, uint64_t> unreachable() const;

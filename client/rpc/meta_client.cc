@@ -30,6 +30,12 @@ std::optional<InodeId> file_of(const wire::SessionOpUnion& op) {
     return ino != 0 ? std::optional(InodeId{ino}) : std::nullopt;
 }
 
+bool concerns(const wire::MutationOpUnion& op, InodeId ino) {
+    const wire::Footprint print = wire::footprint_of(op);
+    return print.write_lease == ino || std::ranges::count(print.inodes, ino) > 0 ||
+           std::ranges::count(print.names, ino, &wire::Footprint::Name::parent) > 0;
+}
+
 }  // namespace
 
 MetaAnswer to_answer(const RpcReply& reply) {
@@ -58,7 +64,7 @@ uint64_t MetaClient::mutate(Change change,
     Request request;
     request.kind = Kind::mutation;
     request.change = change;
-    request.fate = caller.fate;
+    request.call = request.fate = caller.fate;
     request.pid = caller.pid;
     request.mutation = std::make_shared<wire::MutationT>();
     request.mutation->caller = to_wire(caller);
@@ -117,6 +123,7 @@ void MetaClient::submit_query(const Caller& caller,
         };
     }
     const InodeId subject = whole_log ? InodeId{} : wire::subject_of(op);
+    request.call = caller.fate;
     request.query->caller = to_wire(caller);
     request.query->op = std::move(op);
     request.done = std::move(done);
@@ -344,6 +351,30 @@ std::string MetaClient::waits_for() const {
         if (!request.refusal.empty()) return leader + ", which says: " + request.refusal;
     }
     return leader;
+}
+
+std::string MetaClient::waits_for(InodeId ino, const FatePtr& call, bool is_logged) const {
+    const auto is_awaited = [&](const Request& request) {
+        if (request.call) return request.call == call;
+        if (request.mutation) return concerns(request.mutation->op, ino);
+        if (request.query) return wire::subject_of(request.query->op) == ino;
+        return file_of(request.session->op) == ino;
+    };
+    const Request* batch = nullptr;
+    const Request* awaited = nullptr;
+    for (const auto& [id, request] : requests_) {
+        if (request.mutation && request.mutation->batch) {
+            batch = &request;
+        } else if (is_awaited(request)) {
+            is_logged |= request.behind_log;
+            if (!request.behind_log && !awaited) awaited = &request;
+        }
+    }
+    if (!awaited && is_logged) awaited = batch;
+    if (!awaited) return {};
+    if (!ready() || !refusal().empty()) return waits_for();
+    return "the metadata leader " + leader_address() +
+           (awaited->refusal.empty() ? "" : ", which says: " + awaited->refusal);
 }
 
 }  // namespace lumeofs::client

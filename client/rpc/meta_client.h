@@ -184,6 +184,9 @@ public:
     Connector* leader_link() const;  // null while it is searched for
     std::string leader_address() const;
     std::string waits_for() const;  // for people
+    // The same, but "" unless `call` has a request, or the mount itself has one for the inode.
+    // `is_logged`: the name log changes the inode.
+    std::string waits_for(InodeId ino, const FatePtr& call, bool is_logged) const;
     struct Counts {
         uint64_t requests_sent = 0;
         uint64_t retries = 0;
@@ -229,6 +232,7 @@ private:
         std::shared_ptr<wire::MutationT> mutation;  // exactly one of the three
         std::shared_ptr<wire::QueryT> query;
         std::shared_ptr<wire::SessionRequestT> session;
+        FatePtr call;  // of the operation that has made it, if any; only for people
         MetaDone done;
         bool behind_log = false;
         bool exceeded_quota = false;

@@ -241,6 +241,8 @@ void accept_loss(Request& request, size_t size) {
 
 Bytes figures_of(const client::Vfs& vfs) {
     const client::ClientStatus status = vfs.status();
+    const auto explained = std::ranges::find_if(
+        status.waiting, [](const client::OpStatus& op) { return !op.waits_for.empty(); });
     const std::string text =
         stats_json(vfs.requests())
             .merge({{"dirty_bytes", status.dirty_bytes},
@@ -253,7 +255,7 @@ Bytes figures_of(const client::Vfs& vfs) {
                     {"refusal", Json::unless_empty(status.refusal)},
                     {"waiting", status.waiting.size()},
                     {"waits_for",
-                     status.waiting.empty() ? Json() : Json(status.waiting[0].waits_for)}})
+                     explained == status.waiting.end() ? Json() : Json(explained->waits_for)}})
             .compact();
     return {text.begin(), text.end()};
 }

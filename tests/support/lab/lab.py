@@ -120,6 +120,15 @@ def until(attempt, seconds=60):
         time.sleep(0.2)
 
 
+def crash_mount(guard: subprocess.Popen) -> None:
+    """As the failure of its host does. A client that outlives its guard would write back."""
+    guard.send_signal(signal.SIGSTOP)  # or it would restart the client
+    for client in sh(f"pgrep --parent {guard.pid}").split():
+        os.kill(int(client), signal.SIGKILL)
+    guard.kill()
+    guard.wait()
+
+
 def wait_for_leader():
     """Of a cluster with keys. Unlike `status`, this succeeds while there is no chunkd yet."""
     until(lambda: sh("lumeofs token list"))

@@ -187,7 +187,7 @@ def no_restart():
     client = mount.client()
     mount.guard.kill()
     mount.guard.wait()
-    assert os.waitpid(client, 0)[1] == signal.SIGKILL  # this process inherits orphans
+    assert os.waitpid(client, 0)[1] == 0  # this process inherits orphans
     is_disconnected(mount)
 
     for victim in ("client", "guard"):
