@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "common/base/words.h"
@@ -26,7 +27,41 @@ Decoder decoder_of(File& file) {
     return Decoder([&file](uint64_t at, MutableView into) { return file.read_at(at, into); });
 }
 
+// Of `heads`, which begin with the newest.
+std::vector<Nanos> ages_of(const std::vector<Head>& heads) {
+    std::vector<Nanos> intervals;
+    Nanos later = heads.front().taken_at;
+    for (const Head& head : heads) {
+        const Nanos time = std::clamp<Nanos>(head.taken_at, 0, std::max<Nanos>(later, 0));
+        intervals.push_back(std::exchange(later, time) - time);
+    }
+    // The median, if there are two to compare. The first interval is always 0.
+    Nanos usual = kDay;
+    if (intervals.size() > 2) {
+        std::vector<Nanos> sorted(intervals.begin() + 1, intervals.end());
+        std::ranges::sort(sorted);
+        usual = std::max(usual, sorted[(sorted.size() - 1) / 2]);
+    }
+    std::vector<Nanos> ages;
+    Nanos age = 0;
+    bool has_skipped = false;
+    for (Nanos interval : intervals) {
+        if (interval - usual > usual / 12)
+            interval = age < usual && !std::exchange(has_skipped, true) ? 0 : usual;
+        ages.push_back(age += interval);
+    }
+    return ages;
+}
+
 }  // namespace
+
+bool precedes(const Head& a, const Head& b) {
+    const auto place = [](const Head& one) {
+        return std::tie(
+            one.cluster_high, one.cluster_low, one.generation, one.at.index, one.taken_at);
+    };
+    return place(a) < place(b);
+}
 
 std::string file_name(const Head& head) {
     return fmt::format("{}-{}-{}{}",
@@ -56,9 +91,7 @@ Result<std::vector<Stored>> list_folder(FileSystem& fs, const std::string& dir) 
         Stored one = look_at(fs, dir + "/" + name);
         if (one.trouble.code() != Errc::noent) files.push_back(std::move(one));
     }
-    std::ranges::stable_sort(files, {}, [](const Stored& one) {
-        return std::pair(one.head.at.time, one.head.taken_at);
-    });
+    std::ranges::stable_sort(files, precedes, &Stored::head);
     return files;
 }
 
@@ -113,26 +146,40 @@ Result<Stored> NewFile::finish() {
 std::vector<std::string> expired(const std::vector<Stored>& files,
                                  const Head& newest,
                                  const Retention& retention) {
-    const Nanos edge = newest.taken_at - retention.keep;
-    const bool has_logs = std::ranges::any_of(files, [edge](const Stored& one) {
-        return one.head.kind == Kind::log && one.head.taken_at >= edge;
-    });
-    std::vector<std::string> gone;
-    uint64_t kept = 0;
-    Nanos oldest = newest.taken_at;
+    std::vector<const Stored*> earlier;  // the newest first
+    std::vector<Head> heads{newest};
     for (auto one = files.rbegin(); one != files.rend(); ++one) {
-        const Head& head = one->head;
-        if (head.kind != Kind::full) continue;
-        const bool is_base = has_logs && oldest > edge;
-        if (head.taken_at >= edge || kept < retention.keep_full || is_base) {
+        // A file of the same state may have any time.
+        const bool is_later = one->head.at != newest.at && precedes(newest, one->head);
+        if (is_later || one->head == newest) continue;
+        earlier.push_back(&*one);
+        heads.push_back(one->head);
+    }
+    const std::vector<Nanos> ages = ages_of(heads);
+    bool has_logs = false;
+    for (size_t i = 0; i < heads.size(); ++i)
+        has_logs |= heads[i].kind == Kind::log && ages[i] <= retention.keep;
+
+    uint64_t kept = 1;
+    size_t oldest = 0;  // of the full backups that stay
+    for (size_t i = 1; i < heads.size(); ++i) {
+        const bool is_base = has_logs && ages[oldest] < retention.keep;
+        if (heads[i].kind == Kind::full &&
+            (ages[i] <= retention.keep || kept < retention.keep_full || is_base)) {
             ++kept;
-            oldest = std::min(oldest, head.taken_at);
-        } else {
-            gone.push_back(one->path);
+            oldest = i;
         }
     }
+    std::vector<std::string> gone;
+    Nanos last_gone = INT64_MIN;
+    for (size_t i = oldest + 1; i < heads.size(); ++i) {
+        if (ages[i] <= retention.keep) continue;
+        gone.push_back(earlier[i - 1]->path);
+        last_gone = std::max(last_gone, std::min(heads[i].taken_at, heads[oldest].taken_at));
+    }
+    // A later state with such an old time is of a history that was rolled back.
     for (const Stored& one : files) {
-        if (one.head.kind == Kind::log && one.head.taken_at < std::min(oldest, edge))
+        if (one.head.at != newest.at && precedes(newest, one.head) && one.head.taken_at < last_gone)
             gone.push_back(one.path);
     }
     return gone;

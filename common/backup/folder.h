@@ -21,7 +21,9 @@ struct Stored {
 
 std::string file_name(const Head& head);
 Stored look_at(FileSystem& fs, const std::string& path);
-// By the time of their states; only the heads are read.
+// The order of the states, whatever the clocks said.
+bool precedes(const Head& a, const Head& b);
+// In that order; only the heads are read.
 Result<std::vector<Stored>> list_folder(FileSystem& fs, const std::string& dir);
 // `take` gets each piece. Nothing of it counts unless the result is good.
 Result<Head> read_through(FileSystem& fs,
@@ -53,7 +55,10 @@ struct Retention {
 
 // Of `files`, as listed. A full backup goes when it is older than `keep`, but for the newest
 // `keep_full`, and for the one that younger logs begin from. Logs go with the last full backup
-// before them. `newest` has just been read back, and stays. Pure.
+// before them. `newest` has just been read back, and stays.
+//
+// The age of a file is the sum of the intervals between the later ones. An unusually long interval
+// may be a step of the clock, so it counts as a usual one, and only once another has passed. Pure.
 std::vector<std::string> expired(const std::vector<Stored>& files,
                                  const Head& newest,
                                  const Retention& retention);

@@ -3,6 +3,7 @@
 
 #include "common/backup/target.h"
 #include "common/base/cluster_id.h"
+#include "common/base/cluster_time.h"
 #include "common/base/log.h"
 #include "common/base/words.h"
 #include "metad/namespace/records/cluster.h"
@@ -17,10 +18,11 @@ constexpr Nanos kConfirmEvery = kMinute;
 constexpr Nanos kStreamPatience = 20 * kSecond;
 constexpr Nanos kAfterLastJoin = kMinute;  // servers that join together cause one backup
 
-Nanos last_chunkd_key_at(metad::StateMachine& cluster) {
+Nanos last_chunkd_key_at(metad::StateMachine& cluster, Nanos now) {
     Nanos last = 0;
     for (const auto& [id, key] : cluster.credentials()) {
-        if (key.role == static_cast<uint8_t>(Role::chunkd)) last = std::max(last, key.made_ns);
+        if (key.role == static_cast<uint8_t>(Role::chunkd) && key.made_ns <= now)
+            last = std::max(last, key.made_ns);
     }
     return last;
 }
@@ -36,14 +38,12 @@ Keeper::Keeper(const Metad& metad,
 }
 
 Json Keeper::status() const {
-    const Nanos last = std::max(scheduled_at_, schedule_ ? schedule_->since : 0);
     return {{"state", job_ && job_->kind == Kind::full ? "running" : "idle"},
             {"file", last_ ? Json(last_->path) : Json()},
             {"taken_at", last_ ? Json(date_text(last_->head.taken_at)) : Json()},
             {"log_until_at", chain_ && copied() ? Json(date_text(chain_->taken_at)) : Json()},
             {"is_late",
-             schedule_ && (has_looked_ || aside_ || !trouble_.empty()) &&
-                 loop_.wall_now() - last > kLateAfter},
+             schedule_ && (has_looked_ || aside_ || !trouble_.empty()) && loop_.now() > late_from_},
             {"encryption",
              Json::unless_empty(schedule_ ? encryption_->last_result(schedule_->to) : "")},
             {"trouble", Json::unless_empty(trouble_)}};
@@ -97,11 +97,17 @@ void Keeper::read_schedule() {
     trouble_.clear();
 }
 
+// After a backup, or a new schedule, at this time. One in the future counts as now.
+Nanos Keeper::late_from(Nanos wall) const {
+    return loop_.now() + kLateAfter - std::max<Nanos>(loop_.wall_now() - wall, 0);
+}
+
 void Keeper::forget_folder() {
     has_looked_ = false;
     chain_.reset();
     scheduled_path_.clear();
     scheduled_at_ = 0;
+    late_from_ = late_from(schedule_ ? schedule_->since : 0);
 }
 
 // A log is useless without the full backup before it.
@@ -131,13 +137,14 @@ void Keeper::follow_schedule(const ConsensusStatus& raft) {
     };
     // Restored metadata refuses a chunkd whose key it does not know.
     const auto has_new_chunkd = [&] {
-        const Nanos joined = last_chunkd_key_at(metad_.state);
+        const Nanos joined = last_chunkd_key_at(metad_.state, now);
         return joined > scheduled_at_ && joined + kAfterLastJoin <= now;
     };
     const bool has_new_key = metad_.group == 0 && schedule_->log_every == 0 &&
                              (has_changed(metad::record::KeyStage::current) ||
                               has_changed(metad::record::KeyStage::oldest) || has_new_chunkd());
-    if (has_gap || has_new_key ||
+    const bool is_from_future = scheduled_at_ - now > kClockErrorMax;
+    if (has_gap || has_new_key || is_from_future ||
         scheduled_at_ < schedule_->last_due(now, static_cast<size_t>(rank)))
         return begin({Kind::full, schedule_->to, schedule_->retention});
     // Half a beat early rather than late.
@@ -160,6 +167,7 @@ void Keeper::note_scheduled(const Stored& file) {
     last_ = file;
     scheduled_at_ = file.head.taken_at;
     scheduled_path_ = file.path;
+    late_from_ = std::max(late_from_, late_from(scheduled_at_));
 }
 
 void Keeper::look_into_folder() {

@@ -62,6 +62,7 @@ private:
     void follow_schedule(const ConsensusStatus& raft);
     bool can_go_on() const;  // the log has all that is behind chain_
     void note_scheduled(const Stored& file);
+    Nanos late_from(Nanos wall) const;
     void note_listed(const std::vector<Stored>& files);
     void look_into_folder();
     void forget_folder();
@@ -87,6 +88,7 @@ private:
     Nanos scheduled_at_ = 0;      // the last full one in the folder of the schedule
     std::string scheduled_path_;  // of that one
     Nanos confirmed_at_ = 0;      // that it is still there
+    Nanos late_from_ = 0;         // by the monotonic clock
     std::optional<Head> chain_;   // the next log goes on from this file
     std::optional<Job> job_;
     std::string trouble_;

@@ -81,17 +81,40 @@ Result<bool> goes_on_from(FileSystem& fs, const Stored& log, const StateMachine&
     return last.id == state.reign().id && last.last_command == state.reign().last_command;
 }
 
-// True: it has a command from after `until`. Only such a stamp is the leader's; `taken_at` is of
-// the writer's clock.
-Result<bool> replay_log(FileSystem& fs, const Stored& log, Nanos until, Image* image) {
+// The index of the command whose stamp is nearest to `until`, and not later. After a step of the
+// clock that need not precede the first later stamp. Only stamps are the leader's; `taken_at` is
+// of the writer's clock.
+uint64_t last_index_until(FileSystem& fs,
+                          const std::vector<Stored>& logs,
+                          const backup::Position& start,
+                          Nanos until) {
+    if (until == kUntilEnd) return UINT64_MAX;
+    std::pair nearest(start.time, start.index);
+    const auto consider = [&](Nanos time, uint64_t index) {
+        if (time <= until) nearest = std::max(nearest, {time, index});
+    };
+    for (const Stored& log : logs) {
+        const Nanos from = log.head.from.time, to = log.head.at.time;
+        consider(to, log.head.at.index);
+        if (from <= to && (to <= until || from > until)) continue;
+        const Status read = each_command(fs, log, [&](uint64_t index, View bytes) {
+            if (const auto command = decoded(bytes)) consider(command->now_ns, index);
+            return Status();
+        });
+        ignore(read, "the replay reports it");
+    }
+    return nearest.second;
+}
+
+// True: it has a command after the entry `last`.
+Result<bool> replay_log(FileSystem& fs, const Stored& log, uint64_t last, Image* image) {
     bool is_behind = false;
     LFS_TRY(each_command(fs, log, [&](uint64_t index, View bytes) {
         if (is_behind || index <= image->state->applied().value) return Status();
-        const auto command = decoded(bytes);
-        is_behind = command && command->now_ns > until;
+        is_behind = index > last && decoded(bytes);
         return is_behind ? Status() : replay(image, bytes);
     }));
-    image->as_of = is_behind ? until : std::max(image->as_of, log.head.taken_at);
+    image->as_of = log.head.taken_at;
     image->term = std::max(image->term, log.head.term);
     return is_behind;
 }
@@ -101,18 +124,25 @@ std::string name_in(const std::string& path) { return path.substr(path.rfind('/'
 Status replay_logs(FileSystem& fs, const backup::Head& full, Nanos until, Image* image) {
     LFS_ASSIGN(const auto files, backup::list_folder(fs, parent_dir(image->origin)));
     std::string last = backup::file_name(full), obstacle;
-    for (const Stored& log : files) {
+    std::vector<Stored> logs = files;
+    std::erase_if(logs, [&full](const Stored& one) {
+        const backup::Head& head = one.head;
+        return !one.trouble.is_ok() || head.kind != Kind::log || head.cluster() != full.cluster() ||
+               head.generation != full.generation || head.at.index <= full.at.index;
+    });
+    const uint64_t wanted = last_index_until(fs, logs, full.at, until);
+    for (const Stored& log : logs) {
         const backup::Head& head = log.head;
         const uint64_t applied = image->state->applied().value;
-        if (!log.trouble.is_ok() || head.kind != Kind::log || head.cluster() != full.cluster() ||
-            head.generation != full.generation || head.at.index <= applied) {
-            continue;
-        }
+        if (head.at.index <= applied) continue;
         const Result<bool> fits =
             head.from.index <= applied ? goes_on_from(fs, log, *image->state) : Result(false);
         if (fits && *fits) {
-            LFS_ASSIGN(const bool is_behind, replay_log(fs, log, until, image));
-            if (is_behind) break;
+            LFS_ASSIGN(const bool is_behind, replay_log(fs, log, wanted, image));
+            if (is_behind) {
+                image->as_of = until;
+                return {};
+            }
             last = backup::file_name(head);
             obstacle.clear();  // another metad's log has bridged it
         } else if (obstacle.empty()) {
@@ -122,6 +152,9 @@ Status replay_logs(FileSystem& fs, const backup::Head& full, Nanos until, Image*
     for (const Stored& one : files) {
         if (!one.trouble.is_ok() && name_in(one.path) > last) obstacle = one.trouble.text();
     }
+    // The writer's clock may have been ahead.
+    if (until != kUntilEnd && image->state->applied().value < wanted)
+        image->as_of = std::min({image->as_of, image->state->last_now_ns(), until - 1});
     if (image->as_of >= until) image->as_of = until;
     if (image->as_of == until || (until == kUntilEnd && obstacle.empty())) return {};
     return Status(Errc::nodata,
@@ -142,6 +175,8 @@ Result<std::vector<Stored>> fulls_before(FileSystem& fs, const std::string& dir,
             return Status(Errc::inval, dir + " has backups of several clusters: name a file");
         fulls.push_back(one);
     }
+    if (until != kUntilEnd)
+        std::ranges::stable_sort(fulls, {}, [](const Stored& one) { return one.head.at.time; });
     if (!fulls.empty()) return fulls;
     return Status(Errc::noent,
                   fmt::format("{0} has no full backup{1}: see lumeofs backup list {0}",
@@ -220,6 +255,15 @@ Result<Image> image_of_folder(FileSystem& fs,
     LFS_ASSIGN(std::vector<Stored> fulls, fulls_before(fs, dir, until));
     const Stored newest = fulls.back();
     Result<Image> image = image_of_backup(fs, newest.path, until, scratch);
+    if (image && until == kUntilEnd) {
+        // A later time with an earlier entry: a wrong clock, unless all metads were rolled back.
+        const Stored& latest =
+            *std::ranges::max_element(fulls, {}, [](const auto& one) { return one.head.at.time; });
+        const backup::Position& at = latest.head.at;
+        if (at.time > newest.head.at.time && latest.head.generation == newest.head.generation &&
+            !image->state->has_applied({at.reign, at.last_command}))
+            return image_of_backup(fs, latest.path, until, scratch);
+    }
     if (image.code() != Errc::corrupt) return image;
     const std::string damage(image.status().text());
     for (fulls.pop_back(); !fulls.empty() && image.code() == Errc::corrupt; fulls.pop_back())
@@ -372,11 +416,12 @@ LaterKeys later_keys(FileSystem& fs,
         later.as_of = std::max(later.as_of, other->as_of);
     };
     const auto files = backup::list_folder(fs, parent_dir(image.origin));
+    const std::pair<uint32_t, uint64_t> restored(cluster.generation, image.state->applied().value);
     // From the newest file back to a full one, which has all that was before it.
     for (size_t i = files ? files->size() : 0; i-- > 0;) {
         const Stored& one = (*files)[i];
-        if (one.head.at.time <= image.state->last_now_ns()) break;
         if (one.head.cluster_low != cluster.cluster_id_low) continue;
+        if (std::pair(one.head.generation, one.head.at.index) <= restored) break;
         if (one.head.kind == Kind::full) {
             const Result<Image> newest = image_of_backup(fs, one.path, {}, scratch);
             learn_all(newest);
