@@ -66,11 +66,21 @@ Nanos Upkeep::trash_delay() const {
     return store::trash_delay(store_.space(), options_.trash_delay);
 }
 
+bool Upkeep::has_clock_stepped() const {
+    return std::abs(loop_.wall_now() - loop_.now() - clock_offset_) > kMinute;
+}
+
 Nanos Upkeep::trash_due_before() const {
+    const Nanos steady_for = has_clock_stepped() ? 0 : loop_.now() - steady_since_;
+    if (steady_for < trash_delay()) return emptied_at_;
     return std::max(loop_.wall_now() - trash_delay(), emptied_at_);
 }
 
 void Upkeep::purge() {
+    if (has_clock_stepped()) {
+        clock_offset_ = loop_.wall_now() - loop_.now();
+        steady_since_ = loop_.now();
+    }
     const auto count =
         store_.purge_trash(trash_due_before(), kTrashPerRound, [](const Status& status) {
             ignore(status, "purged again in the next round");

@@ -48,6 +48,8 @@ public:
     // All that is in the trash now goes at once.
     void empty_trash() { emptied_at_ = loop_.wall_now(); }
     Nanos trash_delay() const;
+    // Ages count only once the wall clock has run without a step for the whole delay. By then,
+    // every chunk that was deleted before the step has had its time.
     Nanos trash_due_before() const;
     uint64_t purged() const { return purged_; }
 
@@ -60,6 +62,7 @@ private:
         bool is_in_round = false;  // that somebody has asked for
     };
 
+    bool has_clock_stepped() const;
     void purge();
     void scrub_after(size_t disk, Nanos delay);
     void scrub(size_t disk);
@@ -75,6 +78,8 @@ private:
     Options options_;
     Round round_;
     Nanos emptied_at_ = 0;
+    Nanos clock_offset_ = loop_.wall_now() - loop_.now();
+    Nanos steady_since_ = loop_.now();  // the start, or the last step of the wall clock
     uint64_t purged_ = 0;
     Timer purging_, mending_;
     std::deque<DiskScrub> scrubs_;

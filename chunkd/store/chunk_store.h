@@ -133,6 +133,7 @@ public:
     // Moves the chunk to the trash (durable when `done` is called). not_found, io.
     Status remove(ChunkId chunk, Done done);
     // Frees at most `max` trash entries removed before `before` (wall clock); returns how many.
+    // Unless `before` is 0, that includes entries whose time is in the future.
     Result<uint32_t> purge_trash(Nanos before, uint32_t max, Done done);
     // Writes and syncs at once what waits for the end of the batch; the callbacks run posted.
     Status flush();

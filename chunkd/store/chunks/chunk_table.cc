@@ -290,8 +290,9 @@ std::vector<ChunkKey> ChunkTable::removed_before(Nanos before, Nanos now, uint32
     std::vector<ChunkKey> out;
     for (const auto& [key, entry] : trash_) {
         const Nanos removed_at = entry.summary().removed_at;
-        if (out.size() >= max || (removed_at >= before && removed_at <= now)) break;
-        if (removed_at < before) out.push_back(key);
+        const bool is_from_future = before > 0 && removed_at > now + kMinute;
+        if (out.size() >= max || (removed_at >= before && !is_from_future)) break;
+        out.push_back(key);
     }
     return out;
 }

@@ -212,9 +212,9 @@ TEST_CASE_FIXTURE(Opened, "a removal from when the clock was ahead holds up no o
     loop.wall_ahead -= 12 * kDay;
     REQUIRE(store->remove(kB, {}).is_ok());
     loop.run_for(10 * kSecond);
-    CHECK(*store->purge_trash(loop.wall_now() - 20 * kSecond, 10, {}) == 0);
+    CHECK(*store->purge_trash(0, 10, {}) == 0);
+    CHECK(*store->purge_trash(loop.wall_now() - 20 * kSecond, 10, {}) == 1);
     CHECK(*store->purge_trash(loop.wall_now() - 5 * kSecond, 10, {}) == 1);
-    CHECK(store->trash(10).size() == 1);
 }
 
 // Their block tables were written while they lived.
