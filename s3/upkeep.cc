@@ -72,15 +72,15 @@ void Upkeep::report(bool is_stopping) {
 
 // A failure with one key does not stop the others.
 Status Upkeep::expire_uploads(const std::stop_token& stop) {
-    const Nanos before = gateway_.clock.wall_now() - gateway_.options.upload_expiry;
-    const auto expire = [this, before](const AccessKey& key) -> Status {
+    const auto expire = [this](const AccessKey& key) -> Status {
         LFS_ASSIGN(auto connection, gateway_.keys.connect_briefly(key));
         LFS_ASSIGN(const uint64_t count,
-                   store::Store(std::move(connection)).expire_uploads(before));
+                   store::Store(std::move(connection)).expire_uploads(uploads_));
         gateway_.statistics.expired_uploads += count;
         return {};
     };
     LFS_ASSIGN(const std::vector<AccessKey> keys, gateway_.keys.all());
+    uploads_.begin_sweep(gateway_.clock.now(), gateway_.clock.wall_now());
     Status last_failure;
     for (const AccessKey& key : keys) {
         if (stop.stop_requested()) break;

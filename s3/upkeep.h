@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "s3/gateway.h"
+#include "s3/store/idle_uploads.h"
 
 namespace lumeofs::s3 {
 
@@ -19,6 +20,7 @@ private:
 
     Gateway& gateway_;
     std::string last_error_;
+    store::IdleUploads uploads_{gateway_.options.upload_expiry};
     std::jthread expiring_, reporting_;
 };
 

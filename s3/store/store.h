@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "s3/store/idle_uploads.h"
 #include "s3/store/session.h"
 #include "s3/store/types.h"
 
@@ -105,8 +106,8 @@ public:
     Result<UploadList> list_uploads(const std::string& bucket,
                                     const ListRequest& request,
                                     const std::string& after_id) const;
-    // Aborts the uploads of all buckets that got no part since `before_ns`, and counts them.
-    Result<uint64_t> expire_uploads(int64_t before_ns) const;
+    // Aborts the uploads of all buckets that are abandoned, and counts them.
+    Result<uint64_t> expire_uploads(IdleUploads& idle) const;
 
 private:
     Connection connection_;

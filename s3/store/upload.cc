@@ -231,7 +231,7 @@ Result<UploadList> Store::list_uploads(const std::string& bucket,
     return page;
 }
 
-Result<uint64_t> Store::expire_uploads(int64_t before_ns) const {
+Result<uint64_t> Store::expire_uploads(IdleUploads& idle) const {
     uint64_t count = 0;
     // The buckets and uploads of other users are left to their keys.
     const auto only_failure = [](const Status& status) {
@@ -240,7 +240,8 @@ Result<uint64_t> Store::expire_uploads(int64_t before_ns) const {
     const auto sweep = [&](const FoundEntry& bucket) {
         const auto expire = [&](const FoundEntry& upload) {
             if (Label::decode_start(upload.label).kind != Label::Kind::upload ||
-                (upload.attr.mtime.ns() >= before_ns && !upload.name.ends_with(kEndedSuffix)))
+                (!upload.name.ends_with(kEndedSuffix) &&
+                 !idle.is_abandoned(upload.name, upload.attr.mtime.ns())))
                 return Status();
             const Status ended = end_upload(connection_, bucket.attr.ino, upload);
             if (ended.is_ok()) ++count;

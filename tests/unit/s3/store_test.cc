@@ -2,10 +2,27 @@
 // The pure parts of s3/store. tests/system/s3/run has the rest.
 #include "common/base/prng.h"
 #include "doctest/doctest.h"
+#include "s3/store/idle_uploads.h"
 #include "s3/store/label.h"
 #include "s3/store/names.h"
 
 namespace lumeofs::s3::store {
+
+TEST_CASE("store: an upload expires after its time, whatever the clocks say") {
+    constexpr Nanos kStart = 20'000 * kDay;
+    const auto days_until_expiry = [](Nanos error, Nanos added_per_day) {
+        IdleUploads idle(7 * kDay);
+        for (Nanos day = 0; day < 20; ++day) {
+            idle.begin_sweep(day * kDay, kStart + day * kDay + error);
+            if (idle.is_abandoned("upload", kStart + day * added_per_day)) return day;
+        }
+        return Nanos{-1};
+    };
+    CHECK(days_until_expiry(0, 0) == 7);
+    CHECK(days_until_expiry(-400 * kDay, 0) == 7);
+    CHECK(days_until_expiry(400 * kDay, 0) == 1);
+    CHECK(days_until_expiry(400 * kDay, kDay) == -1);
+}
 
 TEST_CASE("store: a label keeps its stored form") {
     const Label label{Label::Kind::object, "tag", {{"k", "v"}}, {300, 300, 1}, "id"};
