@@ -62,12 +62,22 @@ ApiAnswer EventLog::list(const Query& query) const {
     for (const Journal& journal : journals_) {
         if (!query.kind.empty() && query.kind != journal.name()) continue;
         const size_t enough = found.size() + query.limit + 1;
-        auto line = std::reverse_iterator(journal.lines().lower_bound({query.before}));
-        for (; line != journal.lines().rend() && found.size() < enough; ++line) {
-            if (line->first.text.starts_with(prefix)) found.push_back(&line->first);
-        }
+        const auto collect = [&](Nanos before, Nanos after) {
+            auto line = std::reverse_iterator(journal.lines().lower_bound({before}));
+            for (;
+                 line != journal.lines().rend() && line->first.at > after && found.size() < enough;
+                 ++line) {
+                if (line->first.text.starts_with(prefix)) found.push_back(&line->first);
+            }
+        };
+        const bool is_past_horizon = query.before >= query.horizon && query.before != INT64_MAX;
+        if (!is_past_horizon) collect(std::min(query.before, query.horizon), -1);
+        collect(is_past_horizon ? query.before : INT64_MAX, query.horizon - 1);
     }
-    std::ranges::sort(found, [](const auto* a, const auto* b) { return *a > *b; });
+    std::ranges::sort(found, [&query](const auto* a, const auto* b) {
+        const bool is_past = a->at < query.horizon;
+        return is_past != (b->at < query.horizon) ? is_past : *a > *b;
+    });
     size_t count = std::min<size_t>(found.size(), query.limit);
     const bool has_more = count < found.size();
     // Two metads can use the same time, and a page must not end between those events.

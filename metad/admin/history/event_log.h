@@ -26,8 +26,9 @@ public:
     struct Query {
         uint64_t limit = 100;
         Nanos before = INT64_MAX;
-        std::string kind = {};  // the name of a journal; empty: all
-        std::string node = {};  // empty: all
+        std::string kind = {};      // the name of a journal; empty: all
+        std::string node = {};      // empty: all
+        Nanos horizon = INT64_MAX;  // later events have a wrong time, and are listed last
     };
 
     void record(const Event& event, Nanos now);

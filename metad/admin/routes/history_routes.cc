@@ -11,6 +11,7 @@ void list_events(Here& here, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(query.kind, request.choice("kind", {"problems", "commands", "leaders"}));
     LFS_OR_ANSWER(const uint64_t after, request.after());
     if (after != 0) query.before = static_cast<Nanos>(after);
+    query.horizon = here.loop.wall_now() + kHour;
     if (request.arguments["own"].flag()) query.node = metad_name(here.self());
     const Task answer = [&here, query, done] { done(here.history.events().list(query)); };
     query.node.empty() && after == 0 ? here.history.pull(answer) : answer();

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <doctest/doctest.h>
 
+#include "common/base/words.h"
 #include "metad/admin/history/order_text.h"
 #include "metad/admin/routes.h"
 
@@ -30,6 +31,23 @@ TEST_CASE("events: a flood of commands displaces no problem") {
     CHECK(log.journals()[1].lines().size() == EventLog::kKept);
     CHECK(log.list({.kind = "problems"}).json["items"].items().at(0)["text"].text() ==
           "a\\x09b\\x0ac");
+}
+
+TEST_CASE("events: those from when the clock was ahead are listed last") {
+    EventLog log;
+    log.record({"master-1", "ORDER", "", "a"}, kDay);
+    log.record({"master-1", "ORDER", "", "b"}, 400 * kDay);
+    log.record({"master-1", "NODE_DOWN", "", "c"}, 401 * kDay);
+    log.record({"master-1", "ORDER", "", "d"}, 2 * kDay);
+    for (const uint64_t limit : {1u, 3u, 10u}) {
+        std::string texts;
+        for (EventLog::Query query{.limit = limit, .horizon = 3 * kDay}; query.before != 0;) {
+            const Json page = log.list(query).json;
+            for (const Json& item : page["items"].items()) texts += item["text"].text();
+            query.before = static_cast<Nanos>(parse_number(page["next"].text()).value_or(0));
+        }
+        CHECK(texts == "dacb");
+    }
 }
 
 TEST_CASE("events: pages list each event once, newest first") {
