@@ -80,7 +80,8 @@ Move while_one_follows(const Views& sites, size_t serves, bool is_warm) {
     if (fence == 0 && wish == wire::MirrorWish::take_over)
         return step(
             sites, serves, is_warm || age < kFreshCut ? MirrorVerb::fence : MirrorVerb::cut);
-    const bool is_due = age >= first.every_ns || (fence != 0 && !is_final);
+    // A cut from the future has an unknown age.
+    const bool is_due = age >= first.every_ns || age < -kMinute || (fence != 0 && !is_final);
     return is_due ? step(sites, serves, MirrorVerb::cut) : Move();
 }
 

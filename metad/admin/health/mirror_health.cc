@@ -28,7 +28,9 @@ std::optional<MirrorFacts> mirror_facts(const LeaderParts& at) {
     facts.is_deposed = mirror.role == wire::MirrorRole::deposed;
     facts.is_split = facts.is_deposed || (facts.serves && report.is_split);
     facts.every = mirror.every_ns;
-    facts.lag = std::max<Nanos>(0, at.leader.loop.wall_now() - since);
+    // Of a cut from the future, only a lower bound is known.
+    const Nanos age = at.leader.loop.wall_now() - since;
+    facts.lag = age < -kMinute ? at.mirror.silent_for() : std::max<Nanos>(0, age);
     facts.trouble = is_heard ? sentence_for_volume(report.trouble, volume_of(at.leader))
                              : "lumeofs-mirror is not reporting";
     if (!facts.trouble.empty() && mirror.common.snapshot() == 0 && mirror.common.number() != 0)

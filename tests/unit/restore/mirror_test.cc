@@ -2,6 +2,7 @@
 // Two simulated sites recover from restores, splits and full disks, and refuse harmful commands.
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "tests/unit/client/wall_clocks.h"
 #include "tests/unit/restore/site_pair.h"
 
 namespace lumeofs::client_test {
@@ -33,6 +34,18 @@ void snapshot_after_daemon_died() {
 }
 
 }  // namespace
+
+TEST_CASE("mirror: it goes on after a cut that was taken while the clock was ahead") {
+    SitePair sites;
+    step_metad_clocks(sites.a.cluster, 400 * kDay);
+    sites.a.put("wrong", pattern(2, 50'000));
+    sites.catch_up(sites.b);
+    const Nanos wrong = sites.a.mirror().common.taken_ns();
+    step_metad_clocks(sites.a.cluster, -400 * kDay);
+    sites.a.put("right", pattern(3, 50'000));
+    sites.mirror_until([&] { return sites.b.mirror().common.taken_ns() < wrong - kDay; });
+    sites.b.check_tables();
+}
 
 TEST_CASE("mirror: a dormant session does not keep an empty volume from following") {
     SitePair sites([](MirroredSite& site) {
