@@ -177,7 +177,7 @@ WriterFacts WriterWatch::facts() const {
     WriterFacts facts;
     facts.fences = fences();
     const auto age_of = [this](const auto& saved) {
-        return std::max<Nanos>(0, leader_.loop.wall_now() - saved.since);
+        return std::max<Nanos>(0, leader_.recorded_time() - saved.since - saved.clock_steps);
     };
     for (const auto& [id, watched] : watched_) {
         const LiveSession* session = find(id);

@@ -33,13 +33,40 @@ LeaderCore::LeaderCore(Loop& loop_in,
     lease_lengths.inherit();
 }
 
+Nanos LeaderCore::expected_time(Nanos local) const {
+    return last_time_.cluster == 0 ? state.last_now_ns() + (local - since)
+                                   : last_time_.cluster + (local - last_time_.local);
+}
+
 int64_t LeaderCore::cluster_time() {
     // In this order, a pause between the two readings cannot put cluster time ahead.
     const Nanos wall = loop.wall_now();
     const Nanos local = loop.now();
-    const Nanos elapsed = local - last_time_.local;
+    const Nanos elapsed = local - last_time_.local, expected = expected_time(local);
     last_time_ = {command_time(last_time_.cluster, elapsed, state.last_now_ns(), wall), local};
+    const Nanos step = last_time_.cluster - expected;
+    if (std::abs(step) > kClockStepMin && format().has(Feature::clock_corrections)) {
+        clock_offset_ = clock_offset_.value_or(record::ClockOffset::load(records()).offset) + step;
+        has_unproposed_step_ = true;
+    }
     return last_time_.cluster;
+}
+
+Nanos LeaderCore::retention_time() {
+    const Nanos now = cluster_time();
+    return now - clock_offset_.value_or(record::ClockOffset::load(records()).offset);
+}
+
+Nanos LeaderCore::recorded_time() const {
+    const Nanos stored = record::ClockOffset::load(records()).offset;
+    return expected_time(loop.now()) - clock_offset_.value_or(stored) + stored;
+}
+
+// The stored offset alone would miss a step that undoes one whose record is still on its way.
+bool LeaderCore::has_unrecorded_step() const {
+    if (!clock_offset_) return false;
+    const Nanos stored = record::ClockOffset::load(records()).offset;
+    return has_unproposed_step_ || std::abs(*clock_offset_ - stored) > kClockStepMin;
 }
 
 // A client has its time from the leaders, and an earlier one may have been ahead of this one (N8).
@@ -58,8 +85,15 @@ void LeaderCore::propose_raw(wire::CommandOpUnion op, std::function<void(Result<
     wire::CommandT command;
     command.now_ns = cluster_time();
     if (state.reign().id != reign) command.reign = reign;
-    const auto trash_time = trash_time_before_step(records(), state.last_now_ns(), command.now_ns);
-    if (trash_time && format().has(Feature::trash_clock)) {
+    std::optional<RecordChange> trash_time;
+    if (has_unrecorded_step()) {
+        trash_time = record::TrashTime{command.now_ns - *clock_offset_}.save();
+        has_unproposed_step_ = false;
+    } else if (const ClusterFormat used = format();
+               used.has(Feature::trash_clock) && !used.has(Feature::clock_corrections)) {
+        trash_time = trash_time_before_step(records(), state.last_now_ns(), command.now_ns);
+    }
+    if (trash_time) {
         command.op = trash_time->command();
         consensus.propose(wire::encode<wire::Command>(command), [](const Result<Bytes>&) {});
     }

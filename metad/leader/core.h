@@ -98,11 +98,21 @@ public:
     Nanos clock_lead() { return std::max<Nanos>(cluster_time() - loop.wall_now(), 0); }
     // No later time is believed of a client.
     Nanos latest_time();
+    // The cluster's time without its steps (retention_clock.h).
+    Nanos retention_time();
+    // The cluster's time without the steps that are not applied yet. Compare stored deadlines
+    // with this one before anything is deleted.
+    Nanos recorded_time() const;
+    bool has_unrecorded_step() const;
 
 private:
+    Nanos expected_time(Nanos local) const;  // the cluster's, if the clock has not stepped
+
     struct {
         Nanos cluster = 0, local = 0;
     } last_time_;
+    std::optional<Nanos> clock_offset_;  // once this leader has seen a step
+    bool has_unproposed_step_ = false;
     mutable std::vector<NodeRow> node_rows_;
     mutable Records records_;
     mutable std::map<NodeId, uint64_t> node_versions_;

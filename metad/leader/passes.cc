@@ -120,7 +120,7 @@ bool Passes::has_ended(uint64_t credential) const {
     const wire::CredentialT* key =
         credential == 0 ? nullptr : leader_.cluster->state.credential(credential);
     if (!key) return false;
-    const Nanos now = leader_.loop.wall_now();
+    const Nanos now = leader_.cluster->key_clock.now(leader_.loop);
     return !check_in_force(deciding_key(leader_.cluster->state, *key, now), now).is_ok();
 }
 
@@ -187,10 +187,25 @@ std::vector<uint64_t> Passes::find_barred() const {
     return barred;
 }
 
+// A key that was created while the clock was ahead would outlive its time by that error. This ends
+// only keys that have had their time, so a clock that is behind does no harm.
+void Passes::expire_future_keys() {
+    const Nanos wall = leader_.loop.wall_now(), now = leader_.loop.now();
+    for (const auto& [id, key] : leader_.cluster->state.credentials()) {
+        if (key.made_ns <= wall || key.expires_ns <= key.made_ns || key.revoked_ns != 0) continue;
+        const Nanos seen = future_keys_.try_emplace(id, now).first->second;
+        if (now - seen < key.expires_ns - key.made_ns || !saving_.insert(id).second) continue;
+        wire::CredentialT ended = key;
+        ended.expires_ns = wall;
+        return save({ended}, [this, saved = id](const Status&) { saving_.erase(saved); });
+    }
+}
+
 void Passes::tick() {
     if (!leader_.settings.keys || !leader_.state.is_bootstrapped() || leader_.settings.group != 0)
         return;
     barred_.reset();
+    expire_future_keys();
     if (!leader_.cluster->state.credentials().empty() || !saving_.insert(auth::kFirstAdmin).second)
         return;
     wire::CredentialT first;

@@ -58,6 +58,7 @@ private:
         Nanos at = 0;
     };
     void read_chunkds();
+    void expire_future_keys();
     std::vector<uint64_t> find_barred() const;
 
     LeaderCore& leader_;
@@ -67,6 +68,7 @@ private:
     std::optional<std::vector<uint64_t>> barred_;
     std::map<uint64_t, Share> shares_;
     std::set<uint64_t> saving_;
+    std::map<uint64_t, Nanos> future_keys_;  // when this leader first saw each
 };
 
 }  // namespace lumeofs::metad

@@ -134,14 +134,11 @@ Status check_key_is_current(ClusterReads& state,
                               fits.text()));
 }
 
-Porter::Porter(Loop& loop,
-               ClusterReads& state,
-               const Consensus& consensus,
-               auth::ClusterKeys& keys,
-               RpcServer& server)
+Porter::Porter(Loop& loop, ClusterView& cluster, auth::ClusterKeys& keys, RpcServer& server)
     : loop_(loop),
-      state_(state),
-      consensus_(consensus),
+      state_(cluster.state),
+      consensus_(cluster.consensus),
+      clock_(cluster.key_clock),
       keys_(keys),
       server_(server),
       timer_(loop) {
@@ -164,7 +161,7 @@ Status Porter::check(const Hello& caller) {
     const uint64_t id = caller.login.credential;
     if (id == 0) return {};
     if (const wire::CredentialT* key = state_.credential(id)) {
-        const Nanos now = loop_.wall_now();
+        const Nanos now = clock_.now(loop_);
         const wire::CredentialT& deciding = deciding_key(state_, *key, now);
         const Status force = check_in_force(deciding, now);
         return &deciding == key ? force : force.with_context("the issuer of " + name_of(*key));
@@ -246,6 +243,7 @@ std::optional<auth::Pass> Porter::own_ticket(const std::string& address, Hello o
 }
 
 void Porter::tick() {
+    clock_.now(loop_);  // to notice when a step happens
     const Status in_force = check_not_retired(state_, keys_);
     const Status followed = in_force.is_ok() ? follow_generations(state_, keys_) : in_force;
     if (std::exchange(trouble_, std::string(followed.text())) != followed.text() &&

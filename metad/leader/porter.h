@@ -8,6 +8,7 @@
 #include "common/auth/keyrings.h"
 #include "common/rpc/key_renewal.h"
 #include "metad/consensus/consensus.h"
+#include "metad/leader/volume_map.h"
 #include "metad/namespace/records/cluster.h"
 #include "metad/namespace/state_reads.h"
 
@@ -43,11 +44,7 @@ Status check_key_is_current(ClusterReads& state,
 class Porter {
 public:
     // It answers for `keys` while it lives.
-    Porter(Loop& loop,
-           ClusterReads& state,
-           const Consensus& consensus,
-           auth::ClusterKeys& keys,
-           RpcServer& server);
+    Porter(Loop& loop, ClusterView& cluster, auth::ClusterKeys& keys, RpcServer& server);
     ~Porter();
 
     // Of one who has logged in: his key still counts.
@@ -62,6 +59,7 @@ private:
     Loop& loop_;
     ClusterReads& state_;
     const Consensus& consensus_;
+    KeyClock& clock_;
     auth::ClusterKeys& keys_;
     RpcServer& server_;
     KeyRenewal renewal_;

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "metad/consensus/consensus.h"
+#include "metad/leader/key_clock.h"
 #include "metad/namespace/state_reads.h"
 #include "metad/placement/pace.h"
 
@@ -52,6 +53,7 @@ public:
     const Consensus& consensus;
     // Shared by the leaders of all groups on this metad.
     const std::shared_ptr<CopyBudget> copy_budget = std::make_shared<CopyBudget>();
+    KeyClock key_clock;
 
     // It rises with each change of the nodes or the records, also across a restore.
     uint64_t standing() const;

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "common/base/checksum.h"
-#include "common/base/cluster_time.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "metad/namespace/due_queue.h"
@@ -16,6 +15,7 @@
 #include "metad/namespace/quota_loans.h"
 #include "metad/namespace/quotas.h"
 #include "metad/namespace/replies.h"
+#include "metad/namespace/retention_clock.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -159,10 +159,19 @@ Bytes apply_command(Tables& t, uint64_t index, const wire::CommandT& command) {
     if (const auto* mutation = command.op.AsApplyMutation()) {
         return apply_mutation(t, index, *mutation);
     }
+    // A step of the clock is rare, and must take effect at once: it has no bound on its rows.
+    const bool had_clock = t.format().has(Feature::clock_corrections);
+    const wire::ApplyDirectiveT* directive = command.op.AsApplyDirective();
+    if (had_clock && directive && directive->kind == wire::DirectiveKind::trash_clock) {
+        if (!directive->withdraw) set_retention_time(t, static_cast<Nanos>(directive->amount));
+        return encode_reply(Reply());
+    }
     OpContext ctx{t.db, t, index, state.now_ns, SessionId{}, kNobody, nullptr};
     ctx.changes_at_start = t.changes();
     Reply reply = dispatch(ctx, command.op);
     check_promises(ctx, reply);
+    if (directive && !had_clock && t.format().has(Feature::clock_corrections))
+        start_retention_clock(t);
     follow_soft_limits(t);
     return encode_reply(reply);
 }

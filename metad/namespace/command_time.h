@@ -7,8 +7,18 @@
 
 namespace lumeofs::metad {
 
-// The trash's time follows steps up to this size. An idle cluster commits every ten minutes.
+// A larger difference between the cluster's time and the time that has passed is a step
+// (retention_clock.h).
+inline constexpr Nanos kClockStepMin = kMinute;
+// Without Feature::clock_corrections, the trash's time follows steps up to this size. An idle
+// cluster commits every ten minutes.
 inline constexpr Nanos kTimeStepFollowed = 15 * kMinute;
+
+// Saturates.
+constexpr Nanos moved_time(Nanos time, Nanos by) {
+    Nanos sum = 0;
+    return !__builtin_add_overflow(time, by, &sum) ? sum : by > 0 ? INT64_MAX : INT64_MIN;
+}
 
 // `given`: this leader's last result, `elapsed` ago, or 0. `applied`: that of the last command.
 constexpr Nanos command_time(Nanos given, Nanos elapsed, Nanos applied, Nanos wall) {

@@ -9,6 +9,7 @@
 #include "metad/namespace/orphans.h"
 #include "metad/namespace/permission.h"
 #include "metad/namespace/quotas.h"
+#include "metad/namespace/retention_clock.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -46,11 +47,16 @@ bool has_trashed_tree(Tables& t, const DentryRow& name) {
 void put_in_trash(OpContext& ctx, const InodeRow& row, const DentryRow& name, FileTime dir_mtime) {
     const Nanos kept = ctx.t.rules.trash_of(name.parent).value_or(ctx.command->trash_ns);
     const Nanos now = ctx.t.state.now_ns;
-    bool young = ctx.now_ns - row.btime_ns < kTrashedFromAge;
+    const Nanos age = ctx.now_ns - row.btime_ns;
+    // A birth in the future says nothing of the age. Clients may be a minute ahead.
+    bool young = age < kTrashedFromAge &&
+                 (age > -2 * kMinute || !ctx.t.format().has(Feature::clock_corrections));
     const bool keeps_young = young && kept > 0 && ctx.t.format().has(Feature::trash_keeps_young);
     if (young && !keeps_young && kept > 0 && !row.is_dir())
         young = !take_over_version(ctx, row, name);
-    Nanos until = kept <= 0 || (young && !keeps_young) ? 0 : now + std::min(kept, INT64_MAX - now);
+    const Nanos start = std::max<Nanos>(now - clock_offset(ctx.t), 0);
+    Nanos until =
+        kept <= 0 || (young && !keeps_young) ? 0 : start + std::min(kept, INT64_MAX - start);
     const Nanos contents_until = row.is_dir() ? ctx.t.trash.names_kept_until(row.ino) : 0;
     until = std::max(until, contents_until);
     if (until == 0) return;

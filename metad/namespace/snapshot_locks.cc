@@ -4,8 +4,10 @@
 #include <fmt/format.h>
 
 #include "common/base/words.h"
+#include "metad/namespace/command_time.h"
 #include "metad/namespace/mirror_state.h"
 #include "metad/namespace/replies.h"
+#include "metad/namespace/retention_clock.h"
 #include "metad/namespace/state_reads.h"
 
 namespace lumeofs::metad {
@@ -15,6 +17,7 @@ constexpr auto kLockRow = wire::DirectiveKind::snapshot_lock;
 
 // A step of the cluster's time is preceded by the record of the trash's (command_time.h).
 Nanos lock_clock(Tables& t, Nanos now) {
+    if (t.format().has(Feature::clock_corrections)) return moved_time(now, -clock_offset(t));
     const uint64_t lagging = t.directives.amount(wire::DirectiveKind::trash_clock);
     return lagging != 0 ? static_cast<Nanos>(lagging) : now;
 }
@@ -25,6 +28,7 @@ Nanos stored_lock(Tables& t, uint64_t snapshot) {
 
 // By the cluster's time, at the latest: the trash's clock may catch up before.
 Nanos real_end(Tables& t, Nanos until, Nanos now) {
+    if (t.format().has(Feature::clock_corrections)) return moved_time(until, clock_offset(t));
     return until + std::clamp<Nanos>(now - lock_clock(t, now), 0, INT64_MAX - until);
 }
 
@@ -58,6 +62,7 @@ Status check_lockable(Tables& t, InodeId dir) {
 
 void save_lock(OpContext& ctx, uint64_t snapshot, Nanos until) {
     Tables& t = ctx.t;
+    until = moved_time(until, -clock_offset(t));
     DirectiveRow lock{kLockRow, NodeId{snapshot}, "", ctx.now_ns, 0, static_cast<uint64_t>(until)};
     // The clock may skip to a lock's start, which an extension must therefore not move.
     if (stored_lock(t, snapshot) > lock_clock(t, ctx.now_ns)) {
@@ -74,8 +79,8 @@ Reply extend_lock(OpContext& ctx, const wire::ApplyDirectiveT& op) {
     if (!snapshot) return reply_error(Errc::noent);
     if (is_mirror_cut(ctx.t, snapshot->id))
         return reply_error(Status(Errc::perm, "the mirror must be able to delete it"));
-    const Nanos before = stored_lock(ctx.t, snapshot->id), until = static_cast<Nanos>(op.amount);
-    if (until < before) {
+    const Nanos stored = stored_lock(ctx.t, snapshot->id), until = static_cast<Nanos>(op.amount);
+    if (const Nanos before = moved_time(stored, clock_offset(ctx.t)); until < before) {
         return reply_error(
             Status(Errc::perm,
                    fmt::format("it is locked until {}, and a lock can only be extended",

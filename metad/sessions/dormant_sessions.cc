@@ -239,7 +239,7 @@ void DormantSessions::watch_dormant() {
         const SessionId id = dormant.session;
         const LiveSession* session = clients_.sessions.find(id);
         if (parked_.contains(id) || clients_.leases.is_dormant(id)) {
-            asleep.emplace_back(dormant.since, id);
+            asleep.emplace_back(dormant.since + dormant.clock_steps, id);
         } else if (!session || (session->attached && session->lapse == Lapse::none)) {
             obsolete.push_back(id);
         }
@@ -249,7 +249,7 @@ void DormantSessions::watch_dormant() {
     const auto [since, oldest] = std::ranges::min(asleep);
     const bool crowded =
         asleep.size() > kMaxSessions / 4 || leader_.state.totals().sessions >= kMaxSessions;
-    if (!crowded && leader_.loop.wall_now() - since < kResumableFor) return;
+    if (!crowded && leader_.recorded_time() - since < kResumableFor) return;
     unpark(oldest);
     fencing_.end(oldest,
                  crowded ? "there are too many sessions" : "it has not resumed within a day");

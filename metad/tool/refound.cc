@@ -44,8 +44,13 @@ Status order_adoption(Image& image, const LaterKeys& keys) {
         // Only the note of the restored time can be too new, and the cluster does without it.
         return needed_format(op) > format ? Status() : image.command(std::move(op), now, reign);
     };
-    const auto trash_time = trash_time_before_step(records, image.state->last_now_ns(), now);
-    if (trash_time && image.state->format().has(Feature::trash_clock)) LFS_TRY(apply(*trash_time));
+    const Nanos last = image.state->last_now_ns();
+    if (image.state->format().has(Feature::clock_corrections)) {
+        LFS_TRY(apply(record::TrashTime{last - record::ClockOffset::load(records).offset}.save()));
+    } else if (const auto trash_time = trash_time_before_step(records, last, now);
+               trash_time && image.state->format().has(Feature::trash_clock)) {
+        LFS_TRY(apply(*trash_time));
+    }
     LFS_TRY(apply(record::Adoption{generation}.save()));
     LFS_TRY(apply(record::RestorePoint{image.as_of}.save()));
     for (const raft::Member& one : image.lost) LFS_TRY(apply(record::RetiredMetad{one.id}.save()));

@@ -54,7 +54,7 @@ ChangeFacts gather_changes(Leader& leader) {
     ChangeFacts facts;
     facts.retention = leader.state.change_retention();
     if (const ChangeLogHead& head = leader.state.change_log_head(); head.early_time != 0) {
-        const Nanos age = std::max<Nanos>(leader.cluster_time() - head.early_time, 0);
+        const Nanos age = std::abs(leader.cluster_time() - head.early_time);
         if (age < facts.retention.keep) facts.dropped_age = age;
         facts.lacked_space = head.lacked_space;
     }

@@ -167,7 +167,7 @@ Nanos renewal_left(Office& at) {
                                (at.jobs.volumes.facts().size() + 1) * leader.chunkds.nodes.size();
     if (!rotation || connections <= kReconnectsAtOnce) return 0;
     constexpr Nanos kWhole = KeyRenewal::kDelay + KeyRenewal::kDuration + 5 * kBeat;
-    return std::clamp<Nanos>(rotation->since + kWhole - leader.cluster_time(), 0, kWhole);
+    return std::max<Nanos>(kWhole - std::abs(leader.cluster_time() - rotation->since), 0);
 }
 
 Json generations_json(Office& at, const std::vector<std::string>& behind) {

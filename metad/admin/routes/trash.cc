@@ -19,6 +19,7 @@
 #include "metad/admin/routes/tree_orders.h"
 #include "metad/admin/routes/user_scope.h"
 #include "metad/jobs/base/paths.h"
+#include "metad/namespace/command_time.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -484,6 +485,7 @@ void list_trash_in(Office& at,
         TrashFilter filter(state, scope, inodes_on(way_to(state, scope, names)));
         std::vector<Json> items;
         uint64_t next = 0;
+        const Nanos offset = record::ClockOffset::load(at.leader.records()).offset;
         for (auto entry = entries.begin(); entry != entries.end() && items.size() < limit;
              ++entry) {
             next = entry->entry;
@@ -499,7 +501,7 @@ void list_trash_in(Office& at,
                  {"removed_at", date_text(static_cast<Nanos>(entry->entry))},
                  {"removed_by",
                   author ? author_json(at.leader, {at.leader, request}, *author) : Json()},
-                 {"until_at", date_text(entry->until)}});
+                 {"until_at", date_text(moved_time(entry->until, offset))}});
         }
         done(api_list(items, next != 0 && !state.trash_before(next, 1).empty() ? next : 0));
     });

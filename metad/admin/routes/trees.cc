@@ -129,7 +129,7 @@ ApiAnswer owners_need_format() {
 }
 
 Json snapshot_json(Leader& leader, const SnapshotRow& row, const std::string& path) {
-    const Nanos locked_until = leader.state.locked_until(row.id, leader.cluster_time());
+    const Nanos locked_until = leader.state.locked_until(row.id, leader.recorded_time());
     return {{"id", row.id},
             {"name", row.name},
             {"path", path},

@@ -112,8 +112,8 @@ Json share_of(const Leader& leader) {
         off_class.push_back({{"class", wanted.text()}, {"chunks", chunks}});
     // Locks end also while a volume commits nothing, but not by a large step of the clock.
     const Nanos applied = leader.state.last_now_ns();
-    const auto locks = leader.state.snapshot_locks(
-        std::clamp(leader.loop.wall_now(), applied, applied + kTimeStepFollowed));
+    const auto locks =
+        leader.state.snapshot_locks(std::min(leader.recorded_time(), applied + kTimeStepFollowed));
     const Totals totals = leader.state.totals();
     const Sums trash = leader.state.in_trash();
     return {{"leader", leader.settings.self.value},

@@ -92,7 +92,7 @@ void Housekeeper::clean_up() {
 void Housekeeper::follow_directives() {
     chunkds_.pace.set_speed(static_cast<Speed>(record::RepairSpeed::load(leader_.records()).speed));
     // Not at once: a clock that was set wrong for a while must end nothing for good.
-    const Nanos day_ago = leader_.loop.wall_now() - kDay;
+    const Nanos day_ago = std::min(leader_.loop.wall_now(), leader_.recorded_time()) - kDay;
     if (const auto erasure = record::erase_one_ended_before(leader_.records(), day_ago))
         leader_.propose(*erasure);
 }

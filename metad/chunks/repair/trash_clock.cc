@@ -23,7 +23,26 @@ Nanos TrashClock::start_of_oldest(Nanos cluster) const {
     return locks.count == 0 ? removed : std::min(removed, locks.first_taken);
 }
 
+Nanos TrashClock::now() const {
+    if (!leader_.format().has(Feature::clock_corrections)) return now_;
+    return planted_bug("metad.trash_follows_clock") ? leader_.cluster_time()
+                                                    : leader_.retention_time();
+}
+
 void TrashClock::tick() {
+    if (!leader_.format().has(Feature::clock_corrections)) return catch_up();
+    // The next leader takes all the time since the last command for a step.
+    const bool is_idle = leader_.cluster_time() - leader_.state.last_now_ns() > kTimeStepFollowed;
+    if (is_idle || leader_.has_unrecorded_step())
+        save(record::TrashTime{leader_.retention_time()}.save());
+}
+
+void TrashClock::save(const RecordChange& change) {
+    if (std::exchange(saving_, true)) return;
+    leader_.propose(change, [this](const Status&) { saving_ = false; });
+}
+
+void TrashClock::catch_up() {
     const Nanos cluster = leader_.cluster_time();
     const Nanos elapsed = leader_.loop.now() - ticked_at_;
     ticked_at_ += elapsed;
@@ -39,11 +58,9 @@ void TrashClock::tick() {
     const bool is_old = age >= kTimeStepFollowed ||
                         (age >= kMinute && leader_.state.snapshot_locks(now_).count != 0);
     const bool is_current = saved ? lags && !is_old : !lags;
-    if (is_current || !leader_.format().has(Feature::trash_clock) || std::exchange(saving_, true))
-        return;
+    if (is_current || !leader_.format().has(Feature::trash_clock)) return;
     const record::TrashTime current{now_};
-    leader_.propose(lags ? current.save() : current.erase(),
-                    [this](const Status&) { saving_ = false; });
+    save(lags ? current.save() : current.erase());
 }
 
 }  // namespace lumeofs::metad

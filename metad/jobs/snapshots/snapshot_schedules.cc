@@ -128,7 +128,7 @@ void SnapshotSchedules::look_at(const SnapshotSchedule& schedule, bool may_take)
     const std::vector<SnapshotRow> own = own_snapshots(schedule);
     for (size_t i = 0; i + schedule.keep < own.size(); ++i) {
         if (!rollbacks_.needs(own[i].id) &&
-            leader_.state.locked_until(own[i].id, leader_.cluster_time()) == 0)
+            leader_.state.locked_until(own[i].id, leader_.recorded_time()) == 0)
             return expire(schedule, own[i]);
     }
     if (!is_snapshot_due(own, wall, schedule.every)) {

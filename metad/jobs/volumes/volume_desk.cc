@@ -223,7 +223,7 @@ std::optional<wire::MapChangeT> VolumeDesk::upkeep(const VolumeMap& map) const {
     // A move that is long or stuck does not hold up the others.
     const auto moving = std::ranges::count_if(volumes, [&](const VolumeFacts& one) {
         return !one.volume.settled && (one.leader() || one.followed()) &&
-               leader_.cluster_time() - one.volume.since < kMovePatience;
+               std::abs(leader_.cluster_time() - one.volume.since) < kMovePatience;
     });
     // Moves start before others settle, so the map never looks settled while a volume waits.
     for (VolumeFacts& one : volumes) {
@@ -250,7 +250,8 @@ std::optional<wire::MapChangeT> VolumeDesk::upkeep(const VolumeMap& map) const {
         // The hand-over is a part of the move, where it can be.
         const bool will_hand_over =
             one.leader() != volume.wanted[0] && std::ranges::all_of(seats, &Seat::is_well);
-        if (will_hand_over && leader_.cluster_time() - volume.since < kMovePatience) continue;
+        if (will_hand_over && std::abs(leader_.cluster_time() - volume.since) < kMovePatience)
+            continue;
         volume.settled = true;
         volume.state = wire::VolumeState::serving;
         return change_of(volume, volume.name + " is on " + names_of(volume.wanted));

@@ -34,14 +34,15 @@ WriterNote parse_note(const DirectiveRow& row) {
 std::optional<DormantSession> DormantSession::load(const Records& records, SessionId session) {
     const DirectiveRow* row = find_row(records, Kind::dormant, NodeId{session.value});
     if (row == nullptr) return std::nullopt;
-    return DormantSession{session, static_cast<Phase>(row->amount), row->since};
+    return DormantSession{session, static_cast<Phase>(row->amount), row->since, row->until};
 }
 
 std::vector<DormantSession> DormantSession::load_all(const Records& records) {
     std::vector<DormantSession> found;
     for (const DirectiveRow& row : rows_of(records, Kind::dormant)) {
         if (row.word.empty())
-            found.push_back({SessionId{row.node.value}, static_cast<Phase>(row.amount), row.since});
+            found.push_back(
+                {SessionId{row.node.value}, static_cast<Phase>(row.amount), row.since, row.until});
     }
     return found;
 }
@@ -70,7 +71,7 @@ std::optional<LostChanges> LostChanges::load(const Records& records,
     const DirectiveRow* row =
         find_row(records, Kind::dormant, NodeId{session.value}, loss_word(inodes));
     if (row == nullptr) return std::nullopt;
-    return LostChanges{session, inodes, row->since};
+    return LostChanges{session, inodes, row->since, row->until};
 }
 
 RecordChange LostChanges::save() const { return save_note(session, loss_word(inodes)); }

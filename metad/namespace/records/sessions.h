@@ -32,6 +32,7 @@ struct DormantSession {
     SessionId session = {};
     Phase phase = Phase::awake;
     Nanos since = 0;
+    Nanos clock_steps = 0;  // their sum since then (retention_clock.h)
 
     bool is_asleep() const { return phase == Phase::asleep || phase == Phase::asleep_marked; }
     static std::optional<DormantSession> load(const Records& records, SessionId session);
@@ -58,6 +59,7 @@ struct LostChanges {
     SessionId session = {};
     uint64_t inodes = 0;
     Nanos since = 0;
+    Nanos clock_steps = 0;  // as in DormantSession
 
     static std::optional<LostChanges> load(const Records& records,
                                            SessionId session,

@@ -73,6 +73,11 @@ RecordChange TrashTime::save() const {
     return RecordChange({.kind = Kind::trash_clock, .amount = static_cast<uint64_t>(time)});
 }
 
+ClockOffset ClockOffset::load(const Records& records) {
+    const DirectiveRow* row = find_row(records, Kind::trash_clock, kNode);
+    return {row == nullptr ? 0 : static_cast<Nanos>(row->amount)};
+}
+
 std::optional<RecordChange> erase_one_ended_before(const Records& records, Nanos wall) {
     for (const DirectiveRow& row : all_rows(records)) {
         // Other kinds have a duration in `until`.

@@ -7,6 +7,7 @@
 //   ReplicaPass  rebalance    1     goal               position
 //   RepairSpeed  speed                                 speed
 //   TrashTime    trash_clock                           time
+//   ClockOffset  trash_clock  1                        offset
 // Pure.
 #pragma once
 
@@ -65,13 +66,22 @@ struct RepairSpeed {
     RecordChange save() const;
 };
 
-// The time by which the trash expires. It is stored only while it lags behind the cluster's.
+// The time by which the trash expires. With Feature::clock_corrections, apply turns it into a
+// ClockOffset. Without, it is stored while it lags behind the cluster's.
 struct TrashTime {
     Nanos time = 0;
 
     static std::optional<TrashTime> load(const Records& records);
     RecordChange save() const;
     RecordChange erase() const { return save().as_erasure(); }
+};
+
+// The cluster's time minus the retention time (retention_clock.h). Only apply saves it.
+struct ClockOffset {
+    static constexpr NodeId kNode{1};
+    Nanos offset = 0;
+
+    static ClockOffset load(const Records& records);
 };
 
 // Erases the first Maintenance, Mute or Rebalance that ended before this wall time.

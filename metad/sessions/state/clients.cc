@@ -102,7 +102,7 @@ bool Clients::has_closing_orphans() const {
     return std::ranges::any_of(leader.state.orphans({}, 256), [this](InodeId ino) {
         const wire::AttrT attr = leader.state.inode(ino).value_or(wire::AttrT());
         if (attr.size <= kInlineMax) return false;
-        if (leases.is_open(ino)) return leader.cluster_time() - attr.ctime_ns < kSecond;
+        if (leases.is_open(ino)) return std::abs(leader.cluster_time() - attr.ctime_ns) < kSecond;
         // A parked session can hold it for a day.
         return std::ranges::none_of(leader.state.holders_of(ino), [this](SessionId id) {
             return !sessions.contains(id) && leader.state.session(id);

@@ -4,6 +4,7 @@
 #include "common/base/release.h"
 #include "common/wire/codec.h"
 #include "metad/namespace/records/sessions.h"
+#include "tests/unit/client/wall_clocks.h"
 #include "tests/unit/health/site.h"
 
 namespace lumeofs {
@@ -306,7 +307,8 @@ TEST_CASE_FIXTURE(WriterSite, "writers: a loss in a crash is reported for one ho
     CHECK(events("CHANGES_LOST") == 1);
     REQUIRE(order({"POST", "/mutes/CHANGES_LOST", {{"for", "1m"}}}).is_ok());
     CHECK(health() == "healthy");
-    for (const auto& server : servers().processes()) server->skew.wall_offset += 59 * kMinute;
+    for (size_t i = 0; i < kChunkds; ++i) servers().chunkd(i).skew.wall_offset += 59 * kMinute;
+    skip_time(*this, 59 * kMinute);
     restart_leader();
     CHECK(reports("CHANGES_LOST"));
     run_for(kMinute);
@@ -327,7 +329,8 @@ TEST_CASE_FIXTURE(WriterSite, "writers: a fence is reported with its remedy whil
     };
     run_for(3 * kBeat);
     CHECK_FALSE(reports("lumeofs mute"));
-    for (const auto& server : servers().processes()) server->skew.wall_offset += 2 * kHour;
+    for (size_t i = 0; i < kChunkds; ++i) servers().chunkd(i).skew.wall_offset += 2 * kHour;
+    skip_time(*this, 2 * kHour);
     restart_leader();
     const Json said = problem("CHANGES_LOST");
     CHECK(said["title"].text() ==

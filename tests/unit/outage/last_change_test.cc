@@ -2,6 +2,7 @@
 // R2 and R3 hold whatever the clocks do, and after the writer's session has ended.
 #include "metad/namespace/tables/last_change.h"
 
+#include "tests/unit/client/wall_clocks.h"
 #include "tests/unit/outage/fixture.h"
 
 namespace lumeofs::client_test {
@@ -85,7 +86,7 @@ TEST_CASE_FIXTURE(Outage, "last change: empty files stay suspect after their wri
     }
     SUBCASE("expired") {
         wait_out();
-        cluster.servers().metad(0).skew.wall_offset += kDay;
+        skip_time(cluster, kDay);
     }
     REQUIRE(cluster.run_until([&] { return !cluster.lives(session); }));
     cluster.run_for(3 * kSecond);

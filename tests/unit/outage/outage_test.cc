@@ -3,6 +3,7 @@
 #include "metad/server.h"
 #include "metad/service/metad_service.h"
 #include "metad/sessions/session_service.h"
+#include "tests/unit/client/wall_clocks.h"
 #include "tests/unit/outage/fixture.h"
 
 namespace lumeofs::client_test {
@@ -425,8 +426,11 @@ TEST_CASE_FIXTURE(Outage, "a dormant session ends after a day") {
     SUBCASE("partition") { partition(); }
     SUBCASE("connection reset") { away.cut_off(); }
     wait_out();
-    cluster.servers().metad(0).skew.wall_offset += kDay - kMinute;
-    cluster.run_for(kSecond);
+    for (const Nanos step : {400 * kDay, -200 * kDay}) {
+        step_metad_clocks(cluster, step);
+        cluster.run_for(2 * kBeat);
+    }
+    skip_time(cluster, kDay - kMinute);
     CHECK(cluster.lives(session));
     CHECK(cluster.run_until([&] { return !cluster.lives(session); }, 2 * kMinute));
 }

@@ -1,17 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Snapshot schedules and their retention.
-#include "common/base/release.h"
 #include "tests/unit/snapshots/fixture.h"
+#include "tests/unit/snapshots/simulated_release.h"
 
 namespace lumeofs {
-namespace {
-
-Release& simulated_release() {
-    static Release release{"simulated", kOldestFormat, kNewestFormat};
-    return release;
-}
-
-}  // namespace
 
 // Replaces common/base/own_release.cc.
 const Release& own_release() { return simulated_release(); }
