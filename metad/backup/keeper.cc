@@ -189,7 +189,7 @@ void Keeper::look_into_folder() {
             const Head& head = one.head;
             if (!one.trouble.is_ok() || head.node != metad_.self ||
                 head.generation != state.cluster().generation ||
-                head.at.index > state.applied().value || head.taken_at > loop_.wall_now() ||
+                head.at.index > state.applied().value ||
                 !state.has_applied({head.at.reign, head.at.last_command})) {
                 continue;
             }
