@@ -65,8 +65,10 @@ void move_deadlines(Tables& t, const StepFor& step_for) {
 
 }  // namespace
 
+// Every removal asks. The table caches the amount of a kind's first row, and a mark has none.
 Nanos clock_offset(Tables& t) {
-    return static_cast<Nanos>(t.directives.amount(kClockRow, record::ClockOffset::kNode));
+    if (!t.format().has(Feature::clock_corrections)) return 0;
+    return static_cast<Nanos>(t.directives.amount(kClockRow));
 }
 
 void set_retention_time(Tables& t, Nanos time) {
@@ -93,7 +95,7 @@ void start_retention_clock(Tables& t) {
     t.late.change("UPDATE trash SET until=until-(entry-?1) WHERE entry>?1", time);
     mark_changes(t, 0, time);
     move_deadlines(t, [now](Nanos since) { return std::min<Nanos>(now - since, 0); });
-    save_clock_offset(t, now - time);
+    if (time != now) save_clock_offset(t, now - time);
 }
 
 Nanos change_expiry(Tables& t, uint64_t number, Nanos expired_retention_time) {

@@ -4,6 +4,8 @@
 
 #include "metad/namespace/command_time.h"
 #include "metad/server.h"
+#include "metad/service/leader.h"
+#include "metad/service/metad_service.h"
 #include "tests/support/world/cluster.h"
 #include "tests/unit/client/fixture.h"
 

@@ -2,6 +2,7 @@
 // Timestamps, backups, keys and deleted chunks under a clock that is wrong and then corrected.
 #include "chunkd/server.h"
 #include "common/base/quantities.h"
+#include "tests/unit/client/namer.h"
 #include "tests/unit/client/wall_clocks.h"
 #include "tests/unit/health/site.h"
 
@@ -123,14 +124,14 @@ TEST_CASE("a chunkd keeps deleted chunks for their time, whatever its clock says
     Site site(1, 3);
     site.restart_chunkd(0, [](chunkd::ChunkdConfig& config) { config.gc_delay = 2 * kMinute; });
     REQUIRE(site.eventually([&] { return site.status()["stable"].flag(); }));
-    const auto mount = site.mount();
+    Namer mount(site, 1);
     REQUIRE(site.order({"PUT", "/trash/time", {{"path", "/"}, {"keep", "0"}}}).is_ok());
     sim::Process& chunkd = site.servers().chunkd(0);
     const auto deleted = [&] { return chunkd.chunkd->store()->trash(10).size(); };
     const auto delete_one = [&] {
         const size_t before = deleted();
-        mount->written("file", pattern(1, 100'000));
-        REQUIRE(mount->unlink(kRootInode, "file").is_ok());
+        mount.written("file", pattern(1, 100'000));
+        REQUIRE(mount.unlink(kRootInode, "file").is_ok());
         REQUIRE(site.eventually([&] { return deleted() > before; }));
     };
     site.run_for(2 * kMinute);

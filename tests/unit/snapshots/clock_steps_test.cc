@@ -39,7 +39,9 @@ struct Deadlines : SnapshotCluster {
         REQUIRE(a.sync_all().is_ok());
         REQUIRE(a.remove(dir + "/removed").is_ok());
         REQUIRE(a.sync_all().is_ok());
-        must({"POST", "/snapshots/locked", {{"path", dir}, {"name", "s"}, {"lock", "1h"}}});
+        must({"POST",
+              "/snapshots/locked",
+              {{"path", dir}, {"name", "s"}, {"lock", "1h"}, {"anyway", true}}});
         must({"PUT", "/quotas", {{"path", dir}, {"limit_inodes", "1:100"}, {"grace", "1h"}}});
         must({"POST", "/mutes/NODE_DOWN", {{"node", node}, {"for", "1h"}}});
         const metad::record::Maintenance order{chunkd(set), leader().loop.wall_now() + kHour};
@@ -153,7 +155,7 @@ TEST_CASE("clock steps: format 5 repairs the deadlines that an earlier one left 
     c.begin(1);
     step_metad_clocks(c.cluster, -kWrongBy);
     c.cluster.run_for(5 * kBeat);
-    skip_time(c.cluster, 2 * kHour);
+    for (int i = 0; i < 12; ++i) skip_time(c.cluster, 10 * kMinute);  // below kTimeStepFollowed
     CHECK(c.running(1) == c.kAll);
     simulated_release().newest_format = kNewestFormat;
     c.must({"POST", "/upgrade/finish"});

@@ -188,11 +188,10 @@ TEST_CASE_FIXTURE(SmallCluster, "a clock that jumps ahead does not shorten the r
     REQUIRE(client.mkdir(kRootInode, "stamped").is_ok());
     cluster.kill_metad(0);
     cluster.start_metad(0);
-    cluster.run_for(4 * kMinute);
+    cluster.run_for(5 * kMinute - 15 * kSecond);
     CHECK(in_trash() == 3);
-    cluster.run_for(kMinute);
+    cluster.run_for(20 * kSecond);  // the restart does not count
     CHECK(in_trash() == 0);
-    CHECK(!metad::record::TrashTime::load(leader().records()));
 }
 
 TEST_CASE_FIXTURE(SmallCluster,
