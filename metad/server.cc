@@ -77,7 +77,8 @@ Status MetadServer::listen() {
     events.on_gone = [this](RpcPeer& peer, const Status&) { service().on_gone(peer); };
     server_ = std::make_unique<RpcServer>(env_.loop, env_.transport, lanes_->beside(events));
     if (env_.keys)
-        porter_ = std::make_unique<Porter>(env_.loop, state(), raft(), *env_.keys, *server_);
+        porter_ = std::make_unique<Porter>(
+            env_.loop, *service().settings().cluster, *env_.keys, *server_);
     return server_->listen(config_.listen_address(), [this] { return own_hello(); });
 }
 

@@ -9,6 +9,7 @@
 
 #include "common/base/planted_bug.h"
 #include "metad/namespace/changes.h"
+#include "metad/namespace/retention_clock.h"
 #include "metad/namespace/tables/overwriter_table.h"
 
 namespace lumeofs::metad {
@@ -84,12 +85,13 @@ bool selects_change(const ChangeQuery& query, ChangeRow& row) {
 }
 
 // The number after which all records are at least as new as `since`. Times never fall.
-uint64_t last_change_before(ChangeTable& log, Nanos since) {
+uint64_t last_change_before(Tables& t, Nanos since) {
+    ChangeTable& log = t.change_log;
     uint64_t low = log.head().dropped, high = log.head().last;
     while (low < high) {
         const uint64_t middle = low + (high - low + 1) / 2;
         const std::optional<ChangeRow> row = log.first_from(middle);
-        row&& row->time < since ? low = middle : high = middle - 1;
+        row&& corrected_change_time(t, *row) < since ? low = middle : high = middle - 1;
     }
     return low;
 }
@@ -193,7 +195,7 @@ ChangePage ChangeReads::read_changes(const ChangeQuery& query) {
     ChangeTable& log = tables().change_log;
     const ChangeLogHead& head = log.head();
     ChangePage page{{}, change_log_end()};
-    uint64_t after = query.since > 0 ? last_change_before(log, query.since) : head.dropped;
+    uint64_t after = query.since > 0 ? last_change_before(tables(), query.since) : head.dropped;
     if (query.backwards) {
         const uint64_t before =
             query.after ? std::max<uint64_t>(query.after->number, 1) : UINT64_MAX;

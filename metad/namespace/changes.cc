@@ -11,6 +11,7 @@
 #include "common/base/planted_bug.h"
 #include "common/base/words.h"
 #include "common/wire/footprint.h"
+#include "metad/namespace/retention_clock.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -160,7 +161,9 @@ Nanos changes_expired_until(Tables& t, const wire::ApplyCleanupT& op, Nanos now)
         const std::optional<ChangeRow> kept = t.change_log.first_from(dropped + 1);
         return kept ? std::max(kept->time - 1, oldest->time) : INT64_MAX;
     }
-    return (op.trash_time_ns != 0 ? op.trash_time_ns : now) - change_retention(t).keep;
+    const Nanos expired =
+        (op.trash_time_ns != 0 ? op.trash_time_ns : now) - change_retention(t).keep;
+    return change_expiry(t, oldest ? oldest->number : 0, expired);
 }
 
 bool is_over_space_bound(Tables& t, const wire::ApplyCleanupT& op) {
