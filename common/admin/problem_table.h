@@ -341,7 +341,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
      Severity::warning,
      Concern::advice,
      "The clock of a node differs from the leader's by more than a second.",
-     "File and log timestamps are inaccurate. No data is at risk.",
+     "File and log timestamps are inaccurate, and keys can expire early.",
      "Run NTP on all nodes: timedatectl set-ntp true."},
     {"VERSIONS_MIXED",
      Severity::warning,

@@ -108,6 +108,7 @@ endif()
 lumeo_cluster_test(backup_long 120 LONG system tests/system/backup/run)
 lumeo_cluster_test(backup 65 tests/system/backup/run
     SKIP to_the_second_on_new_machines the_majority_is_lost a_restore_with_a_clock_ahead)
+lumeo_cluster_test(backup_clock 30 tests/system/backup/run clock)
 lumeo_cluster_test(backup_hang 8 tests/system/backup/run hang)
 lumeo_cluster_test(backup_keys_long 70 LONG system tests/system/backup/keys)
 lumeo_cluster_test(backup_keys 25 tests/system/backup/keys SKIP a_retired_generation_stays_retired
