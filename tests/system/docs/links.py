@@ -9,7 +9,7 @@ from collections import Counter
 from pathlib import PurePosixPath
 
 FENCED = re.compile(r"^ *```.*?^ *```", re.M | re.S)
-INDEXES = ("README.md", "docs/README.md")
+INDEX = "docs/README.md"
 # Released programs name these pages in messages or manual pages, so they must stay.
 PRINTED = ["SECURITY.md", *(f"docs/{name}.md" for name in (
     "BACKUP", "CONFIGURATION", "KUBERNETES", "MIGRATION", "MIRROR", "UPGRADE", "VIP", "VOLUMES"))]
@@ -80,12 +80,11 @@ def broken_page_names(tree, ignored=()):
 
 
 def unlisted_pages(tree):
-    """The README and the manual's index each link to every page."""
-    for index in INDEXES:
-        listed = {target for target, _ in local_links(index, tree[index])}
-        for path in pages(tree):
-            if posixpath.dirname(path) == "docs" and path not in {index, *listed, *MOVED}:
-                yield f"{index}: no link to {path}"
+    """The manual's index links to every page."""
+    listed = {target for target, _ in local_links(INDEX, tree[INDEX])}
+    for path in pages(tree):
+        if posixpath.dirname(path) == "docs" and path not in {INDEX, *listed, *MOVED}:
+            yield f"{INDEX}: no link to {path}"
 
 
 def lost_printed_pages(tree):
