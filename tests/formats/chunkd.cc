@@ -155,7 +155,7 @@ constexpr ChunkId kOfVolume{(uint64_t{1} << 62) + 5};
 Files write_displaced() {
     StoreFixture box(disk_options());
     REQUIRE(box.disk.make_dirs("/disk").is_ok());
-    QueuedFiles files(box.disk, box.loop, "/disk", {[](const Status&) {}, [] {}, [] {}});
+    QueuedFiles files(box.disk, box.loop, "/disk", {[](const Status&) {}, [] {}});
     files.start();
     DisplacedList list(files, "/disk");
     for (const ChunkId chunk : {kOfVolume, kInIndex, kRemoved}) list.add(chunk);
