@@ -52,7 +52,7 @@ void unregister_local_cluster(const std::vector<std::string>& metads, const std:
 std::string local_cluster_key(const std::vector<std::string>& metads, std::string_view name) {
     for (const std::string& metad : metads) {
         const std::string dir = registered_directory(link_of_metad(metad));
-        const std::string file = fmt::format("{}/{}", dir, name);
+        std::string file = fmt::format("{}/{}", dir, name);
         if (!dir.empty() && belongs_to_caller(file)) return file;
     }
     return "";

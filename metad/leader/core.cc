@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/leader/core.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 

@@ -47,8 +47,8 @@ TEST_CASE_FIXTURE(TrashCluster, "trash: few versions of a path stay, and the one
 }
 
 TEST_CASE_FIXTURE(TrashCluster, "trash: old files and other owners' files are no surplus") {
-    std::vector<InodeId> old;
-    for (int i = 0; i < 8; ++i) old.push_back(save(fmt::format("/top/{}", i), 0));
+    std::vector<InodeId> old(8);
+    for (size_t i = 0; i < old.size(); ++i) old[i] = save(fmt::format("/top/{}", i), 0);
     REQUIRE(a.sync_all().is_ok());
     cluster.run_for(kHour);
     for (int i = 0; i < 8; ++i) {
