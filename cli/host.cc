@@ -169,6 +169,15 @@ Status make_daemons_directory(const std::string& path, unsigned mode) {
     return Status(Errc::config, fmt::format("cannot create {}: {}", path, std::strerror(errno)));
 }
 
+Status make_configuration_directory(const std::string& path) {
+    if (access(path.c_str(), F_OK) == 0) return ok_status();
+    LFS_TRY(make_directories(path));
+    const passwd* user = daemons_user();
+    if (!user || (lchown(path.c_str(), 0, user->pw_gid) == 0 && chmod(path.c_str(), 01775) == 0))
+        return ok_status();
+    return Status(Errc::config, fmt::format("cannot set up {}: {}", path, std::strerror(errno)));
+}
+
 bool has_unit(Role daemon) {
     return access("/run/systemd/system", F_OK) == 0 && systemctl({"cat", program_of(daemon)});
 }

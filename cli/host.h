@@ -32,6 +32,8 @@ Status check_encrypted(const std::string& dir);
 void give_to_daemons(const std::string& path);
 // One that is there stays as it is.
 Status make_daemons_directory(const std::string& path, unsigned mode);
+// A missing one is created as the package does: the daemons can add files, but not replace root's.
+Status make_configuration_directory(const std::string& path);
 
 struct HostDaemon {
     Role role;

@@ -73,7 +73,7 @@ Result<auth::Certificate> authority_of_cluster() {
 
 // The file appears complete and with its owner, since the daemons read it at any moment.
 Status install_certificate(const std::string& pem) {
-    LFS_TRY(make_directories(std::string(auth::kKeyDirectory)));
+    LFS_TRY(make_configuration_directory(std::string(auth::kKeyDirectory)));
     std::string next = std::string(auth::kHostCertificateFile) + ".XXXXXX";
     const int fd = mkstemp(next.data());
     if (fd >= 0) give_to_daemons(next);
@@ -117,7 +117,7 @@ auth::CertificateTerms default_terms(bool is_for_this_host) {
 }
 
 bool write_authority(const auth::Certificate& authority) {
-    return make_directories(std::string(auth::kKeyDirectory)).is_ok() &&
+    return make_configuration_directory(std::string(auth::kKeyDirectory)).is_ok() &&
            write_whole_file(kAuthorityFile, authority.certificate) &&
            lchmod(kAuthorityFile, 0644) == 0;
 }

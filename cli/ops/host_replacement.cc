@@ -250,7 +250,7 @@ Status HostReplacement::check_risks() const {
 Status HostReplacement::save_journal() const {
     PosixFileSystem fs;
     const std::string text = journal_.indented() + "\n";
-    LFS_TRY(make_directories(parent_dir(kReplacementJournal)));
+    LFS_TRY(make_configuration_directory(parent_dir(kReplacementJournal)));
     return replace_file(fs, kReplacementJournal, as_view(text));
 }
 

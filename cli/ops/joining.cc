@@ -34,7 +34,7 @@ Json saying(const std::string& text) { return {{"message", text}}; }
 Result<std::string> etc_of(Call& call) {
     const std::string etc = call["etc"].is_null() ? std::string(auth::kKeyDirectory)
                                                   : absolute_path(call["etc"].text());
-    if (make_directories(etc).is_ok() && access(etc.c_str(), W_OK) == 0) return etc;
+    if (make_configuration_directory(etc).is_ok() && access(etc.c_str(), W_OK) == 0) return etc;
     return wrong_setup("cannot write in " + etc + ": run as root, or give --etc DIR");
 }
 
