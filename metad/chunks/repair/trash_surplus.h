@@ -5,6 +5,8 @@
 //   Versions    Of one owner's entries for one path with a lifetime below an hour, the three newest
 //               and the oldest stay. So does one that lasted twice as long as each later one: a
 //               burst of replacements does not push out the file that it began with.
+//               Files that existed side by side are not versions of each other, so an entry goes
+//               only if a later one was created after its removal.
 //               A surplus directory takes its contents along, except those that lasted an hour.
 //   Temporary   Of the entries with a lifetime below a minute, the newest `temporary_max` stay, and
 //               all of the last ten minutes.

@@ -47,14 +47,9 @@ TEST_CASE_FIXTURE(TrashCluster, "trash: few versions of a path stay, and the one
 }
 
 TEST_CASE_FIXTURE(TrashCluster, "trash: old files and other owners' files are no surplus") {
-    std::vector<InodeId> old(8);
-    for (size_t i = 0; i < old.size(); ++i) old[i] = save(fmt::format("/top/{}", i), 0);
-    REQUIRE(a.sync_all().is_ok());
-    cluster.run_for(kHour);
-    for (int i = 0; i < 8; ++i) {
-        REQUIRE(a.move(fmt::format("/top/{}", i), "/top/f").is_ok());
-        remove_all({"/top/f"});
-    }
+    std::vector<InodeId> old(5);
+    for (InodeId& version : old) version = save("/top/f", kHour);
+    save("/top/f", kHour);
     CHECK(trash() == old);
     for (int i = 0; i < 4; ++i) save("/top/f", kSecond);
     SetAttrs owner;
@@ -62,6 +57,16 @@ TEST_CASE_FIXTURE(TrashCluster, "trash: old files and other owners' files are no
     const InodeId foreign = a.set(a.ino("/top/f"), owner)->ino;
     for (int i = 0; i < 8; ++i) save("/top/f", kSecond);
     CHECK(std::ranges::count(trash(), foreign) == 1);
+}
+
+TEST_CASE_FIXTURE(TrashCluster, "trash: files that existed side by side are not versions") {
+    std::vector<InodeId> files(8);
+    for (size_t i = 0; i < files.size(); ++i) files[i] = save(fmt::format("/top/{}", i), kSecond);
+    for (size_t i = 0; i < files.size(); ++i) {
+        REQUIRE(a.move(fmt::format("/top/{}", i), "/top/f").is_ok());
+        remove_all({"/top/f"});
+    }
+    CHECK(trash() == files);
 }
 
 TEST_CASE_FIXTURE(TrashCluster, "trash: a surplus tree goes whole, except for its old files") {
