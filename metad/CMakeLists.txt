@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 lumeo_room(raft metad/raft LINKS lumeo_base)
 lumeo_room(placement metad/placement LINKS lumeo_base)
-lumeo_room(namespace metad/namespace UNITS 2 LAYERS records tables sqlite
+lumeo_room(namespace metad/namespace UNITS 2
+    LAYERS apply changes checks files mirror placement quotas reads retention records tables sqlite
     LINKS lumeo_base lumeo_wire lumeo_admin lumeo_placement PkgConfig::SQLITE3)
 lumeo_room(consensus metad/consensus LINKS lumeo_raft lumeo_env lumeo_wire lumeo_rpc)
 lumeo_room(metad_leader metad/leader LINKS lumeo_consensus lumeo_namespace lumeo_rpc)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // QuotaLoans: the limits of the accounts that this mount charges from memory, and the inodes that
-// it has borrowed from them (metad/namespace/quota_loans.h).
+// it has borrowed from them (metad/namespace/quotas/quota_loans.h).
 //
 // One request is under way at a time, and states all loans. Limits and loans count only under a
 // directory lease: setting a limit ends those leases, and the next one brings a new *epoch*.

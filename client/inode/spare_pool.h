@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// SparePool: the spare chunks that this mount holds (metad/namespace/spare_chunks.h), and when it
-// asks for more. Only a series of new files that programs wait for gets any. Pure.
+// SparePool: the spare chunks that this mount holds (metad/namespace/files/spare_chunks.h), and
+// when it asks for more. Only a series of new files that programs wait for gets any. Pure.
 #pragma once
 
 #include <deque>

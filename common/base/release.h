@@ -16,8 +16,8 @@
 
 namespace lumeofs {
 
-// metad/namespace/format.h says what each format brings. The range includes the newest format of
-// the previous release.
+// metad/namespace/apply/format.h says what each format brings. The range includes the newest format
+// of the previous release.
 inline constexpr uint32_t kOldestFormat = 0;
 inline constexpr uint32_t kNewestFormat = 5;
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // UnfinishedOverwrites: finds files whose write lease has ended without its last commit, and has
-// the change log record them (metad/namespace/overwrites.h). It compares the replicated overwriters
-// with the leases, so it does not depend on how a lease has ended, or under which leader.
+// the change log record them (metad/namespace/changes/overwrites.h). It compares the replicated
+// overwriters with the leases, so it does not depend on how a lease has ended, or under which
+// leader.
 // single-thread: the metad loop.
 #pragma once
 

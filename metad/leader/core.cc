@@ -8,8 +8,8 @@
 
 #include "common/wire/codec.h"
 #include "metad/leader/cluster_settings.h"
-#include "metad/namespace/command_time.h"
-#include "metad/namespace/format.h"
+#include "metad/namespace/apply/command_time.h"
+#include "metad/namespace/apply/format.h"
 #include "metad/namespace/records/cluster.h"
 #include "metad/namespace/records/nodes.h"
 #include "metad/namespace/records/write_fence.h"

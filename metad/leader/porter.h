@@ -9,8 +9,8 @@
 #include "common/rpc/key_renewal.h"
 #include "metad/consensus/consensus.h"
 #include "metad/leader/volume_map.h"
+#include "metad/namespace/reads/state_reads.h"
 #include "metad/namespace/records/cluster.h"
-#include "metad/namespace/state_reads.h"
 
 namespace lumeofs::metad {
 

@@ -9,7 +9,7 @@
 
 #include "metad/consensus/consensus.h"
 #include "metad/leader/key_clock.h"
-#include "metad/namespace/state_reads.h"
+#include "metad/namespace/reads/state_reads.h"
 #include "metad/placement/pace.h"
 
 namespace lumeofs::metad {

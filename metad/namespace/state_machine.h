@@ -17,9 +17,9 @@
 #include "common/base/limits.h"
 #include "common/base/result.h"
 #include "metad/consensus/replicated_state.h"
-#include "metad/namespace/change_reads.h"
-#include "metad/namespace/due_queue.h"
-#include "metad/namespace/state_reads.h"
+#include "metad/namespace/changes/change_reads.h"
+#include "metad/namespace/placement/due_queue.h"
+#include "metad/namespace/reads/state_reads.h"
 
 namespace lumeofs {
 class FileSystem;

@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "metad/namespace/node_hosts.h"
+#include "metad/namespace/placement/node_hosts.h"
 
 namespace lumeofs::metad {
 

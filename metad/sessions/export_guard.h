@@ -6,8 +6,8 @@
 //        when the request is answered or proposed, whatever the client has checked or been told.
 //
 // An inode outside is Errc::stale, as if it had never been there. Operations check their own
-// permissions when they are applied (metad/namespace/permission.h); those of data are checked here,
-// since leases and capabilities belong to sessions, not to callers.
+// permissions when they are applied (metad/namespace/files/permission.h); those of data are checked
+// here, since leases and capabilities belong to sessions, not to callers.
 // The write fence makes every session read-only (M0). Without both everything passes at no cost.
 // For one task; single-thread: the metad loop.
 #pragma once

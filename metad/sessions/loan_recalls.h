@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // LoanRecalls: gets quota loans back for an operation that needs their inodes
-// (metad/namespace/quota_loans.h).
+// (metad/namespace/quotas/quota_loans.h).
 //
 // A borrower commits its log and returns the rest. It forfeits its loans when it would lose a write
 // lease (session_fencing.h). Nothing is lent from the account meanwhile, nor shortly afterwards.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // OrphanKeeper: keeps the recorded holders of unlinked files equal to their openers, and frees the
-// files that have none (I35 in metad/namespace/orphans.h).
+// files that have none (I35 in metad/namespace/files/orphans.h).
 //
 // A file is freed only after a second without openers: a client that has just looked up a name that
 // a rename replaced may be about to open it. Its quotas get the space back at the close, or when

@@ -7,7 +7,7 @@
 #include "common/wire/codec.h"
 #include "common/wire/gateway_session.h"
 #include "metad/leader/addresses.h"
-#include "metad/namespace/writer_name.h"
+#include "metad/namespace/files/writer_name.h"
 #include "metad/sessions/export_guard.h"
 #include "metad/sessions/preload.h"
 #include "metad/sessions/stop_confirmations.h"

@@ -14,8 +14,8 @@
 #include "common/env/legacy_data.h"
 #include "common/wire/mirror.h"
 #include "metad/consensus/storage.h"
-#include "metad/namespace/command_time.h"
-#include "metad/namespace/format.h"
+#include "metad/namespace/apply/command_time.h"
+#include "metad/namespace/apply/format.h"
 #include "metad/namespace/records/nodes.h"
 #include "metad/namespace/records/restore.h"
 

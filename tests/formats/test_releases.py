@@ -11,7 +11,7 @@ import pytest
 
 TOP = Path(__file__).resolve().parents[2]
 RECORDS = "tests/system/compat/releases"
-FORMAT_TABLE = "metad/namespace/format.h"
+FORMAT_TABLE = "metad/namespace/apply/format.h"
 NUMBERS = "tests/formats/fixtures/numbers"
 OPEN_ROW = "{wire::CommandOp::MAX, wire::MutationOp::MAX, wire::DirectiveKind::MAX},"
 ROW_2 = r"\{wire::CommandOp::ApplyRelink,[^}]*\},"
@@ -101,7 +101,7 @@ def test_a_suffix_marks_packages_that_are_no_release():
 
 def test_a_released_version_is_not_packaged_with_an_open_format(tree):
     keep_formats_up_to_2(tree, OPEN_ROW)
-    assert "newest format in metad/namespace/format.h is open" in complaints(tree, "0.2.0")
+    assert "newest format in metad/namespace/apply/format.h is open" in complaints(tree, "0.2.0")
     assert "0.3 lacks release.json" in complaints(tree, "0.3")
     assert complaints(tree, "0.2.0+dev") == ""
 

@@ -6,7 +6,7 @@
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/tree_scan.h"
 #include "metad/jobs/base/tree_view.h"
-#include "metad/namespace/tree_diff.h"
+#include "metad/namespace/reads/tree_diff.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -19,7 +19,7 @@
 #include "metad/admin/routes/tree_orders.h"
 #include "metad/admin/routes/user_scope.h"
 #include "metad/jobs/base/paths.h"
-#include "metad/namespace/command_time.h"
+#include "metad/namespace/apply/command_time.h"
 
 namespace lumeofs::metad {
 namespace {

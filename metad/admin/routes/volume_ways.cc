@@ -6,7 +6,7 @@
 #include "metad/admin/admin_service.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/tree_orders.h"
-#include "metad/namespace/command_time.h"
+#include "metad/namespace/apply/command_time.h"
 #include "metad/namespace/records/nodes.h"
 #include "metad/service/cluster_follower.h"
 

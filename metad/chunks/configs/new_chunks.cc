@@ -9,7 +9,7 @@
 #include "common/wire/method.h"
 #include "metad/chunks/configs/families.h"
 #include "metad/chunks/state/cluster_space.h"
-#include "metad/namespace/spare_chunks.h"
+#include "metad/namespace/files/spare_chunks.h"
 
 namespace lumeofs::metad {
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// DueReview: the leader's side of the queue of due chunks (metad/namespace/due_queue.h).
+// DueReview: the leader's side of the queue of due chunks (metad/namespace/placement/due_queue.h).
 //
 // A review gives a chunk the class and number of replicas of its stage, has its holders confirm the
 // class, and then files it under what it waits for, or removes it. Entries that wait for a time

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Spreader: finds chunks whose replicas or shards share a zone or host needlessly, and moves them.
 //
-// A pass reads the index of such chunks (metad/namespace/crowding_index.h), one page per call, so a
-// volume that is well spread costs nothing. Cluster formats without the index need all chunks.
+// A pass reads the index of such chunks (metad/namespace/placement/crowding_index.h), one page per
+// call, so a volume that is well spread costs nothing. Cluster formats without the index need all
+// chunks.
 // Passes repeat until one moves nothing, and resume after a change of the available servers. If
 // chunks were left, created, deleted or copied, they also resume after a rest.
 //

@@ -2,7 +2,7 @@
 #include "metad/chunks/repair/trash_clock.h"
 
 #include "common/base/planted_bug.h"
-#include "metad/namespace/command_time.h"
+#include "metad/namespace/apply/command_time.h"
 #include "metad/namespace/records/upkeep.h"
 
 namespace lumeofs::metad {

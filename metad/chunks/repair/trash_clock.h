@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The time by which trash entries, change records and snapshot locks expire: the retention clock
-// (metad/namespace/retention_clock.h), whose steps this records also while nothing is proposed.
+// (metad/namespace/retention/retention_clock.h), whose steps this records also while nothing is
+// proposed.
 //
 // Without Feature::clock_corrections, it does not follow a large forward step of the cluster's
 // time, but runs 1/16 fast until it has caught up. While it lags, a directive passes it on to the

@@ -18,7 +18,7 @@
 #include <deque>
 #include <vector>
 
-#include "metad/namespace/state_reads.h"
+#include "metad/namespace/reads/state_reads.h"
 
 namespace lumeofs::metad {
 

@@ -9,7 +9,7 @@
 
 #include "common/admin/api.h"
 #include "common/base/result.h"
-#include "metad/namespace/state_reads.h"
+#include "metad/namespace/reads/state_reads.h"
 
 namespace lumeofs::metad {
 

@@ -8,7 +8,7 @@
 
 #include "common/base/bytes.h"
 #include "common/wire/views.h"
-#include "metad/namespace/state_reads.h"
+#include "metad/namespace/reads/state_reads.h"
 
 namespace lumeofs::metad {
 

@@ -5,7 +5,7 @@
 #include "common/base/text.h"
 #include "common/base/words.h"
 #include "metad/jobs/base/paths.h"
-#include "metad/namespace/scheduled_names.h"
+#include "metad/namespace/retention/scheduled_names.h"
 #include "metad/service/namespace_service.h"
 
 namespace lumeofs::metad {

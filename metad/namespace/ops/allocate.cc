@@ -7,13 +7,13 @@
 #include <algorithm>
 
 #include "common/base/planted_bug.h"
-#include "metad/namespace/file_data.h"
-#include "metad/namespace/names.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/files/file_data.h"
+#include "metad/namespace/files/names.h"
+#include "metad/namespace/files/spare_chunks.h"
 #include "metad/namespace/ops/mutations.h"
-#include "metad/namespace/quotas.h"
-#include "metad/namespace/replies.h"
-#include "metad/namespace/spare_chunks.h"
-#include "metad/namespace/state_reads.h"
+#include "metad/namespace/quotas/quotas.h"
+#include "metad/namespace/reads/state_reads.h"
 
 namespace lumeofs::metad {
 

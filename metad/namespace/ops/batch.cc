@@ -8,10 +8,10 @@
 
 #include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
-#include "metad/namespace/changes.h"
-#include "metad/namespace/names.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/changes/changes.h"
+#include "metad/namespace/files/names.h"
 #include "metad/namespace/ops/mutations.h"
-#include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
 

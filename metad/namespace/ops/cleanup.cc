@@ -4,11 +4,11 @@
 // count of the usage of owners, that of holes and the index of chunk users advance here too.
 #include <algorithm>
 
-#include "metad/namespace/changes.h"
-#include "metad/namespace/file_data.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/changes/changes.h"
+#include "metad/namespace/files/file_data.h"
 #include "metad/namespace/ops/op.h"
-#include "metad/namespace/replies.h"
-#include "metad/namespace/state_reads.h"
+#include "metad/namespace/reads/state_reads.h"
 
 namespace lumeofs::metad {
 

@@ -2,12 +2,12 @@
 // Nodes, the settings that all of them share, and what administrators decide about them.
 #include <sys/stat.h>
 
-#include "metad/namespace/changes.h"
-#include "metad/namespace/node_hosts.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/changes/changes.h"
 #include "metad/namespace/ops/op.h"
+#include "metad/namespace/placement/node_hosts.h"
 #include "metad/namespace/records/export_table.h"
-#include "metad/namespace/replies.h"
-#include "metad/namespace/snapshot_locks.h"
+#include "metad/namespace/retention/snapshot_locks.h"
 #include "metad/namespace/tables/overwriter_table.h"
 
 namespace lumeofs::metad {

@@ -6,8 +6,8 @@
 // nothing once a writer has opened the chunk again, or anything else has happened to it [1]. Each
 // node that may have a shard is in the stripe's row, or on the garbage list.
 #include "common/base/planted_bug.h"
+#include "metad/namespace/apply/replies.h"
 #include "metad/namespace/ops/op.h"
-#include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
 

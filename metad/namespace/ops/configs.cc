@@ -8,9 +8,9 @@
 
 #include "common/wire/chunk_state.h"
 #include "common/wire/write_name.h"
-#include "metad/namespace/file_data.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/files/file_data.h"
 #include "metad/namespace/ops/op.h"
-#include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
 

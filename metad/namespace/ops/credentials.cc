@@ -2,8 +2,8 @@
 // Credentials and the audit. The leader decides what a row says; here it is only kept from
 // overwriting a change that it has not seen.
 #include "common/wire/codec.h"
+#include "metad/namespace/apply/replies.h"
 #include "metad/namespace/ops/op.h"
-#include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
 

@@ -9,10 +9,10 @@
 
 #include "common/base/checksum.h"
 #include "common/wire/label.h"
-#include "metad/namespace/names.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/files/names.h"
+#include "metad/namespace/files/permission.h"
 #include "metad/namespace/ops/op.h"
-#include "metad/namespace/permission.h"
-#include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -4,8 +4,8 @@
 #include <algorithm>
 
 #include "common/wire/bounds.h"
-#include "metad/namespace/file_data.h"
-#include "metad/namespace/quotas.h"
+#include "metad/namespace/files/file_data.h"
+#include "metad/namespace/quotas/quotas.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -2,11 +2,11 @@
 // Grants of the chunks that a file has in a range.
 #include <algorithm>
 
-#include "metad/namespace/file_data.h"
-#include "metad/namespace/names.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/files/file_data.h"
+#include "metad/namespace/files/names.h"
 #include "metad/namespace/ops/op.h"
-#include "metad/namespace/replies.h"
-#include "metad/namespace/state_reads.h"
+#include "metad/namespace/reads/state_reads.h"
 
 namespace lumeofs::metad {
 

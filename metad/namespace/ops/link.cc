@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // link(2): one more name of an inode that is no directory.
 #include "common/base/set_id.h"
-#include "metad/namespace/names.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/files/names.h"
+#include "metad/namespace/files/permission.h"
 #include "metad/namespace/ops/mutations.h"
-#include "metad/namespace/permission.h"
-#include "metad/namespace/quotas.h"
-#include "metad/namespace/replies.h"
+#include "metad/namespace/quotas/quotas.h"
 
 namespace lumeofs::metad {
 

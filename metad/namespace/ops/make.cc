@@ -2,16 +2,16 @@
 // create, mkdir, mknod, symlink.
 #include <sys/stat.h>
 
-#include "metad/namespace/depth.h"
-#include "metad/namespace/file_data.h"
-#include "metad/namespace/mirror_state.h"
-#include "metad/namespace/names.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/files/depth.h"
+#include "metad/namespace/files/file_data.h"
+#include "metad/namespace/files/names.h"
+#include "metad/namespace/files/orphans.h"
+#include "metad/namespace/files/permission.h"
+#include "metad/namespace/mirror/mirror_state.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/ops/revert.h"
-#include "metad/namespace/orphans.h"
-#include "metad/namespace/permission.h"
-#include "metad/namespace/quotas.h"
-#include "metad/namespace/replies.h"
+#include "metad/namespace/quotas/quotas.h"
 
 namespace lumeofs::metad {
 

@@ -12,13 +12,13 @@
 
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
-#include "metad/namespace/changes.h"
-#include "metad/namespace/file_data.h"
-#include "metad/namespace/mirror_replace.h"
-#include "metad/namespace/mirror_rows.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/changes/changes.h"
+#include "metad/namespace/files/file_data.h"
+#include "metad/namespace/mirror/mirror_replace.h"
+#include "metad/namespace/mirror/mirror_rows.h"
 #include "metad/namespace/ops/mutations.h"
-#include "metad/namespace/replies.h"
-#include "metad/namespace/snapshot_locks.h"
+#include "metad/namespace/retention/snapshot_locks.h"
 
 namespace lumeofs::metad {
 namespace {

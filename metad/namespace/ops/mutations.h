@@ -5,9 +5,9 @@
 #pragma once
 
 #include "common/wire/bounds.h"
-#include "metad/namespace/changes.h"
+#include "metad/namespace/changes/changes.h"
 #include "metad/namespace/ops/op.h"
-#include "metad/namespace/state_reads.h"
+#include "metad/namespace/reads/state_reads.h"
 
 namespace lumeofs::metad {
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whole chunks become holes.
-#include "metad/namespace/file_data.h"
-#include "metad/namespace/names.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/files/file_data.h"
+#include "metad/namespace/files/names.h"
 #include "metad/namespace/ops/mutations.h"
-#include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
 

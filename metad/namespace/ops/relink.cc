@@ -7,8 +7,8 @@
 #include <set>
 
 #include "common/wire/write_name.h"
-#include "metad/namespace/file_data.h"
-#include "metad/namespace/replies.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/files/file_data.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -7,12 +7,12 @@
 #include <utility>
 
 #include "common/wire/footprint.h"
-#include "metad/namespace/depth.h"
-#include "metad/namespace/names.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/files/depth.h"
+#include "metad/namespace/files/names.h"
+#include "metad/namespace/files/permission.h"
 #include "metad/namespace/ops/mutations.h"
-#include "metad/namespace/permission.h"
-#include "metad/namespace/quotas.h"
-#include "metad/namespace/replies.h"
+#include "metad/namespace/quotas/quotas.h"
 
 namespace lumeofs::metad {
 

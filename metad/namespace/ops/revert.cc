@@ -7,10 +7,10 @@
 
 #include "common/base/name_rules.h"
 #include "common/wire/bounds.h"
-#include "metad/namespace/file_data.h"
-#include "metad/namespace/freed_rules.h"
-#include "metad/namespace/names.h"
-#include "metad/namespace/replies.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/files/file_data.h"
+#include "metad/namespace/files/names.h"
+#include "metad/namespace/retention/freed_rules.h"
 
 namespace lumeofs::metad {
 namespace {

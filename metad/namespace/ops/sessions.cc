@@ -7,12 +7,12 @@
 // session in state `ending`, and ApplyCleanup goes on with them. A lapse is a fence of the
 // session's name at the chunkds only.
 #include "common/wire/write_name.h"
-#include "metad/namespace/file_data.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/changes/overwrites.h"
+#include "metad/namespace/files/file_data.h"
+#include "metad/namespace/files/writer_name.h"
 #include "metad/namespace/ops/op.h"
-#include "metad/namespace/overwrites.h"
-#include "metad/namespace/replies.h"
 #include "metad/namespace/tables/lost_writer_table.h"
-#include "metad/namespace/writer_name.h"
 
 namespace lumeofs::metad {
 

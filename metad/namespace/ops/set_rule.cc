@@ -6,10 +6,10 @@
 
 #include "common/base/rule_values.h"
 #include "common/base/words.h"
-#include "metad/namespace/file_data.h"
-#include "metad/namespace/names.h"
-#include "metad/namespace/quotas.h"
-#include "metad/namespace/replies.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/files/file_data.h"
+#include "metad/namespace/files/names.h"
+#include "metad/namespace/quotas/quotas.h"
 
 namespace lumeofs::metad {
 

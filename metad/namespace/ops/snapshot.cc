@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Snapshots are made, renamed and removed: one row each time. history.h says how they keep what
 // they show; the leader has recalled every right to write below the directory first (gates.h).
-#include "metad/namespace/mirror_state.h"
-#include "metad/namespace/names.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/files/names.h"
+#include "metad/namespace/mirror/mirror_state.h"
 #include "metad/namespace/ops/mutations.h"
-#include "metad/namespace/replies.h"
-#include "metad/namespace/scheduled_names.h"
-#include "metad/namespace/snapshot_locks.h"
+#include "metad/namespace/retention/scheduled_names.h"
+#include "metad/namespace/retention/snapshot_locks.h"
 
 namespace lumeofs::metad {
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Numbers and addresses that the tables know.
+#include "metad/namespace/apply/replies.h"
 #include "metad/namespace/ops/op.h"
-#include "metad/namespace/quotas.h"
-#include "metad/namespace/replies.h"
+#include "metad/namespace/quotas/quotas.h"
 
 namespace lumeofs::metad {
 

@@ -7,12 +7,12 @@
 #include <sys/stat.h>
 
 #include "common/base/planted_bug.h"
-#include "metad/namespace/file_data.h"
-#include "metad/namespace/names.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/files/file_data.h"
+#include "metad/namespace/files/names.h"
+#include "metad/namespace/files/permission.h"
 #include "metad/namespace/ops/mutations.h"
-#include "metad/namespace/permission.h"
-#include "metad/namespace/quotas.h"
-#include "metad/namespace/replies.h"
+#include "metad/namespace/quotas/quotas.h"
 
 namespace lumeofs::metad {
 

@@ -13,14 +13,14 @@
 
 #include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
-#include "metad/namespace/changes.h"
-#include "metad/namespace/names.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/changes/changes.h"
+#include "metad/namespace/files/names.h"
+#include "metad/namespace/files/permission.h"
 #include "metad/namespace/ops/inode_copy.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/ops/tree_job.h"
-#include "metad/namespace/permission.h"
 #include "metad/namespace/records/tree_job.h"
-#include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
 namespace {

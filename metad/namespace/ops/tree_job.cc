@@ -4,11 +4,11 @@
 #include <algorithm>
 
 #include "common/wire/codec.h"
-#include "metad/namespace/names.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/files/names.h"
+#include "metad/namespace/files/permission.h"
 #include "metad/namespace/ops/mutations.h"
-#include "metad/namespace/permission.h"
 #include "metad/namespace/records/tree_job.h"
-#include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // unlink(2) and rmdir(2).
-#include "metad/namespace/names.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/files/names.h"
+#include "metad/namespace/files/permission.h"
 #include "metad/namespace/ops/mutations.h"
-#include "metad/namespace/permission.h"
-#include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
 

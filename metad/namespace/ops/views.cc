@@ -10,11 +10,11 @@
 
 #include "common/base/words.h"
 #include "common/wire/footprint.h"
-#include "metad/namespace/file_data.h"
-#include "metad/namespace/names.h"
-#include "metad/namespace/permission.h"
-#include "metad/namespace/replies.h"
-#include "metad/namespace/state_reads.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/files/file_data.h"
+#include "metad/namespace/files/names.h"
+#include "metad/namespace/files/permission.h"
+#include "metad/namespace/reads/state_reads.h"
 
 namespace lumeofs::metad {
 

@@ -7,11 +7,11 @@
 // (gates.h), and gives none afterwards (export_guard.h). Mutations are refused here, also those
 // that were on their way. Administrators keep their snapshots and rules, and may empty the trash.
 // A site that follows another has the fence set. Only the session of its mirror passes.
-#include "metad/namespace/mirror_state.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/mirror/mirror_state.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/ops/revert.h"
 #include "metad/namespace/ops/tree_job.h"
-#include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
 

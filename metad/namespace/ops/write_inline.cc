@@ -3,12 +3,12 @@
 #include <algorithm>
 
 #include "common/base/set_id.h"
-#include "metad/namespace/file_data.h"
-#include "metad/namespace/names.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/changes/overwrites.h"
+#include "metad/namespace/files/file_data.h"
+#include "metad/namespace/files/names.h"
+#include "metad/namespace/files/permission.h"
 #include "metad/namespace/ops/mutations.h"
-#include "metad/namespace/overwrites.h"
-#include "metad/namespace/permission.h"
-#include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
 

@@ -3,10 +3,10 @@
 #include <string_view>
 
 #include <sys/stat.h>
-#include "metad/namespace/names.h"
+#include "metad/namespace/apply/replies.h"
+#include "metad/namespace/files/names.h"
+#include "metad/namespace/files/permission.h"
 #include "metad/namespace/ops/mutations.h"
-#include "metad/namespace/permission.h"
-#include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
 

@@ -65,7 +65,7 @@ public:
     void keep_dentry(InodeId parent, std::string_view name);
     void keep_xattr(InodeId ino, std::string_view name);
     void keep_inline(InodeId ino);
-    // For all snapshots of an inode that is being freed (metad/namespace/freed_rules.h).
+    // For all snapshots of an inode that is being freed (metad/namespace/retention/freed_rules.h).
     void keep_rule(InodeId ino, View encoded);
     // True: the old row names the chunk now.
     bool keep_piece(const MapRow& row);

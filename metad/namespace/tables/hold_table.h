@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // HoldTable: the sessions that hold an orphan, and the directories whose quotas it counts towards
-// (metad/namespace/orphans.h). Rows only, no policy.
+// (metad/namespace/files/orphans.h). Rows only, no policy.
 // single-thread: the metad loop.
 #pragma once
 

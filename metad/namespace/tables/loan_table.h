@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// LoanTable: the inodes of quotas that are lent to sessions (metad/namespace/quota_loans.h).
+// LoanTable: the inodes of quotas that are lent to sessions (metad/namespace/quotas/quota_loans.h).
 // Rows only, no policy. single-thread: the metad loop.
 #pragma once
 

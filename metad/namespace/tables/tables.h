@@ -179,7 +179,7 @@ struct Tables {
     void restore(const Memory& earlier);  // after a rollback to that moment
     void forget_derived();                // after reads that have missed rows
 
-    struct Savepoint {  // metad/namespace/savepoint.h
+    struct Savepoint {  // metad/namespace/apply/savepoint.h
         Memory memory;
         Nanos taken_at;
         std::vector<Bytes> commands;  // applied since

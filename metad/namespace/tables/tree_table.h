@@ -9,8 +9,8 @@
 // it has a name, provided that the count has passed its number. The count advances in bounded
 // steps and is stored with the sums, so each inode is charged once, whatever changes meanwhile.
 //
-// The bytes of a held orphan (metad/namespace/orphans.h) count for its owners, and in a separate
-// account of each of its quota directories. Those accounts are not carried up.
+// The bytes of a held orphan (metad/namespace/files/orphans.h) count for its owners, and in a
+// separate account of each of its quota directories. Those accounts are not carried up.
 //
 // From format 4 on, an account with sparse files has a second row, whose `bytes` are their holes.
 // A count of its own adds the holes of the files that were there before.

@@ -2,7 +2,7 @@
 // Moves the wall clocks of a simulated cluster's metads. single-thread.
 #pragma once
 
-#include "metad/namespace/command_time.h"
+#include "metad/namespace/apply/command_time.h"
 #include "metad/server.h"
 #include "metad/service/leader.h"
 #include "metad/service/metad_service.h"

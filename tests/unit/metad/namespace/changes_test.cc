@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The change log in the state machine: its records, bounds, cursors and index.
-#include "metad/namespace/changes.h"
+#include "metad/namespace/changes/changes.h"
 
 #include "common/base/release.h"
 #include "metad/namespace/records/cluster.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The format of the cluster, and what a metad does with the work of a later release.
-#include "metad/namespace/format.h"
+#include "metad/namespace/apply/format.h"
 
 #include <fstream>
 

@@ -2,7 +2,7 @@
 // The checks must be able to fail: each kind of damage, done behind the state machine's back, is
 // named. And a power cut, at any byte of SQLite's WAL, leaves a state that the log leads on from
 // [12].
-#include "metad/namespace/invariants.h"
+#include "metad/namespace/checks/invariants.h"
 
 #include <sqlite3.h>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Exactly-once slots [21], sessions, malformed commands, checkpoints and snapshots [12, 31].
 #include "metad/namespace/state_machine.h"
-#include "metad/namespace/format.h"
+#include "metad/namespace/apply/format.h"
 
 #include <cstdlib>
 #include <filesystem>

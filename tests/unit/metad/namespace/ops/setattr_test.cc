@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Truncation with shrink marks [6] and growth tails [7, 17], and the small attributes.
-#include "metad/namespace/file_data.h"
+#include "metad/namespace/files/file_data.h"
 #include "tests/unit/metad/namespace/fixture.h"
 
 namespace lumeofs::metad {
