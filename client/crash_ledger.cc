@@ -295,7 +295,7 @@ void CrashLedger::note_replays(const wire::SavedReplaysT& replays) {
     keep_order();
     record.values[kHasCursor] = replays.has_cursor ? 1 : 0;
     record.pid = replays.thread;
-    const bool refuses = replays.thread != 0 && !planted_bug("client.ledger_admits_old_release");
+    const bool refuses = replays.thread != 0;
     uint64_t& refusals = records_[0].values[kRefusals];
     refusals = (refusals & ~kIsReplaying) | (refuses ? kIsReplaying : 0);
     keep_order();
@@ -345,7 +345,6 @@ void CrashLedger::closed(HandleId id) {
 
 void CrashLedger::locks_changed(InodeId ino) {
     std::map<std::tuple<HandleId, int32_t, bool>, Slot> now;
-    if (planted_bug("client.ledger_forgets_locks")) return;
     for (const auto& [holder, count] : mount_.locks.held(ino).holders()) now[holder];
     for (const auto& [of, lock] : mount_.lost_locks.all()) {
         if (of == ino) now[{lock.handle, lock.pid, lock.flock}];

@@ -5,7 +5,6 @@
 
 #include "client/holdings.h"
 #include "client/mount.h"
-#include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
 namespace {
@@ -45,9 +44,8 @@ std::string Drain::step() {
     mount_.directories_.give_all_back();
     log.hurry(log.end());
     for (const auto& [ino, inode] : Inodes::Table(mount_.inodes_.all())) {
-        const bool has_pages =
-            !planted_bug("client.drain_keeps_pages") && !mount_.pages.give_up(inode);
-        const bool writes = inode->lease.writes() && !planted_bug("client.drain_keeps_data");
+        const bool has_pages = !mount_.pages.give_up(inode);
+        const bool writes = inode->lease.writes();
         if (!has_pages && writes && inode->waiters.empty() && !may_be_appending(ino))
             mount_.leases_.wind_down(inode);
         if (has_pages || writes || inode->busy() || inode->opens.asking)
@@ -60,8 +58,7 @@ std::string Drain::step() {
     if (!awaited.empty()) return awaited;
     const MetaClient& meta = mount_.meta_;
     if (!meta.ready() || !meta.lease_valid() || !meta.is_idle()) return meta.waits_for();
-    const bool may_hold = planted_any("client.drain_keeps_pages", "client.drain_keeps_data");
-    return may_hold && log.empty() ? "" : mount_.holdings().describe();
+    return mount_.holdings().describe();
 }
 
 bool Drain::needs_request(InodeId ino) const {

@@ -37,7 +37,7 @@ void declare_lent(const KernelView& kernel, Declared* all) {
     for (InodeId ino : kernel.lent()) {
         wire::OpenRecordT& record = all->opens.emplace_back();
         record.ino = ino.value;
-        record.lent = !planted_bug("client.lent_not_declared");
+        record.lent = true;
     }
 }
 
@@ -355,8 +355,7 @@ ChunkEvents Mount::chunk_events() {
     on.hello = [this] { return meta_.hello(); };
     on.writer = [this] { return meta_.writer(); };
     on.reads_settled = [this](InodeId ino) {
-        const InodePtr inode =
-            planted_bug("client.overwrites_unsettled") ? nullptr : inodes_.find(ino);
+        const InodePtr inode = inodes_.find(ino);
         return meta_.views.is_in_snapshot(ino) || (inode && inode->unsettled);
     };
     on.report = [this](const wire::ReportChunkT& report,

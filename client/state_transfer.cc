@@ -9,7 +9,6 @@
 #include "client/rpc/convert.h"
 #include "client/saved_losses.h"
 #include "common/base/log.h"
-#include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
 namespace {
@@ -69,7 +68,6 @@ wire::SavedClientT StateTransfer::save() {
     state.last_handle = mount_.inodes_.last_handle();
     save_handles(&state);
     for (const InodeId ino : mount_.locks.in_use()) {
-        if (planted_bug("client.handover_drops_locks")) break;
         for (const Lock& lock : mount_.locks.held(ino).all()) save_lock(ino, lock, false, &state);
     }
     for (const auto& [ino, lock] : mount_.lost_locks.all()) save_lock(ino, lock, true, &state);
@@ -112,8 +110,7 @@ void StateTransfer::save_handles(wire::SavedClientT* state) const {
 }
 
 void StateTransfer::take_back() {
-    const uint64_t skipped = planted_bug("client.take_back_reuses_numbers") ? 0 : kNumbersSkipped;
-    mount_.locks.skip_serials_to(mount_.locks.last_serial() + skipped);
+    mount_.locks.skip_serials_to(mount_.locks.last_serial() + kNumbersSkipped);
     mount_.meta_.attach_again(skipped);
 }
 
@@ -237,10 +234,8 @@ void StateTransfer::reopen(const InodePtr& inode, Nanos alive_at) {
     // without data versions, but a clock that is ahead hides a change from it.
     const auto check = [=, paged = inode->opens.attr](const Status&, const Task& end) {
         const Attr& now = inode->held->attr;
-        const bool has_other_data = paged.mode != 0 && now.data_version != paged.data_version &&
-                                    !planted_bug("client.restart_trusts_ctime");
-        if ((has_other_data || now.ctime_ns > alive_at) && may_have_old_pages() &&
-            !planted_bug("client.restart_ignores_writers"))
+        const bool has_other_data = paged.mode != 0 && now.data_version != paged.data_version;
+        if ((has_other_data || now.ctime_ns > alive_at) && may_have_old_pages())
             lose("changed by another client");
         end();
     };

@@ -113,7 +113,7 @@ void Volumes::follow_map() {
     for (const auto& [group, volume] : map.volumes) room(group);
     if (rooms_.empty()) return;
     const ConsensusStatus cluster = cluster_->consensus.status();
-    was_led_ = was_led_ || cluster.leader || planted_bug("volumes.older_disk_votes");
+    was_led_ = was_led_ || cluster.leader;
     if (!was_led_) return;
     const Nanos now = shelter_.env.loop.now();
     for (auto& [group, one] : rooms_) {
@@ -168,7 +168,6 @@ bool Volumes::may_erase(Room& room, const Volume& volume) const {
 }
 
 Status Volumes::give_up_votes(uint32_t finder) {
-    if (planted_bug("volumes.older_disk_votes")) return {};
     FileSystem& fs = shelter_.files;
     for (auto& [group, one] : rooms_) {
         if (group == finder) continue;

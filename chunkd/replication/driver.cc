@@ -7,7 +7,6 @@
 #include "chunkd/replication/roles/primaryship.h"
 #include "chunkd/store/disk/sharing.h"
 #include "common/base/log.h"
-#include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 
 namespace lumeofs::replication {
@@ -348,7 +347,6 @@ void Driver::fence(const std::vector<uint64_t>& sessions) {
 }
 
 bool Driver::pending_fenced() const {
-    if (planted_bug("chunkd.ignore_fence")) return false;
     auto fenced = [this](SessionId session) { return fenced_.contains(session); };
     return table_.any_active(
         [&fenced](const ChunkReplica& one) { return one.has_pending_of(fenced); });

@@ -52,7 +52,7 @@ void GroupDuties::fill_heartbeat(wire::HeartbeatT* beat) {
         beat->acked_removals.push_back(epoch);
     }
     for (const auto& removal : heard_) {
-        if (adopting_.contains(removal) && !planted_bug("chunkd.removals_unheard"))
+        if (adopting_.contains(removal))
             beat->heard_removals.insert(beat->heard_removals.end(),
                                         {removal.first, removal.second});
     }

@@ -9,7 +9,6 @@
 #include "chunkd/store/files/identity.h"
 #include "chunkd/store/moves/class_mover.h"
 #include "common/base/log.h"
-#include "common/base/planted_bug.h"
 #include "common/env/shortage.h"
 
 namespace lumeofs::store {
@@ -176,15 +175,14 @@ std::vector<Disk*> ChunkStore::disks_for_new(ChunkId origin, StorageClass wanted
         // go to the disk that has been emptiest, which is the one that has just had its turn.
         const double phase = double(i) / double(disks_.size());
         const bool has_origin = origin && disk->chunks().shows({0, origin});
-        ranked.push_back(
-            {{load.stalled,
-              free < kChunkSize,
-              disk->draining && !has_origin && !planted_bug("store.draining_gets_chunks"),
-              !has_origin,
-              wanted && disk->storage_class() != wanted,
-              load.slow,
-              free < kChunkSize ? -double(free) : busy + phase - due_[i]},
-             disk});
+        ranked.push_back({{load.stalled,
+                           free < kChunkSize,
+                           disk->draining && !has_origin,
+                           !has_origin,
+                           wanted && disk->storage_class() != wanted,
+                           load.slow,
+                           free < kChunkSize ? -double(free) : busy + phase - due_[i]},
+                          disk});
     }
     std::ranges::stable_sort(ranked, {}, [](const auto& one) { return one.first; });
     std::vector<Disk*> disks;

@@ -5,7 +5,6 @@
 
 #include "chunkd/store/disk/disk.h"
 #include "common/base/assert.h"
-#include "common/base/planted_bug.h"
 
 namespace lumeofs::store {
 
@@ -117,8 +116,7 @@ void DiskSet::resolve_doubles(Disk& arrived) {
             if (!table.shows({0, copy.chunk})) continue;
             std::vector<ChunkListing> present;
             table.list(ChunkId{copy.chunk.value - 1}, 1, present);
-            const bool wins =
-                copy.is_newer_than(present.front()) && !planted_bug("store.arriving_copy_loses");
+            const bool wins = copy.is_newer_than(present.front());
             Disk* loser = wins ? disk.get() : &arrived;
             loser->chunks().set_hidden(copy.chunk, true);
             older[loser].insert(copy.chunk);

@@ -27,8 +27,7 @@ bool EarlyAcks::keeps_up() {
     forget_committed();
     const Nanos age =
         std::max(names_.log().age(), closed_.empty() ? 0 : loop_.now() - closed_.front().at);
-    return meta_.responsive() && meta_.roomy() &&
-           (age <= kUnconfirmedMax || planted_bug("client.backlog_unbounded"));
+    return meta_.responsive() && meta_.roomy() && age <= kUnconfirmedMax;
 }
 
 bool EarlyAcks::may_log_names() {

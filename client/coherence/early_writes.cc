@@ -6,7 +6,6 @@
 
 #include "client/base/layout.h"
 #include "client/coherence/flusher.h"
-#include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
 
@@ -49,7 +48,6 @@ EarlyWrites Flusher::end_early_writes(const InodePtr& inode, const MetaAnswer& a
         inode->held->layout.chunks[0] = changes.allocation.spare();
         return changes.allocation.end_spare();
     }
-    if (planted_bug("client.spare_trusted")) return changes.allocation.end_spare();
     spares_.clear();
     chunks_.fail_writes(inode->ino);
     for (const EarlyWrites::Answered& one : changes.allocation.end_spare().answered)
@@ -62,8 +60,7 @@ void Flusher::finish_early_write(const InodePtr& inode,
                                  const EarlyWrites::Answered& write) {
     if (inode->reclaim != Reclaim::none) return;  // suspended
     const auto& [piece, reached] = write;
-    const bool is_in_file = writable_chunk(*inode, piece.offset, piece.data.size()) == spare ||
-                            planted_bug("client.spare_trusted");
+    const bool is_in_file = writable_chunk(*inode, piece.offset, piece.data.size()) == spare;
     const bool counts = reached.is_ok() && is_in_file;
     if (counts) inode->unwritten.chunks.reached(*spare, *reached);
     if (counts || inode->lost || !inode->held || reached.code() == Errc::no_session)

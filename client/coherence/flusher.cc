@@ -8,7 +8,6 @@
 #include "client/base/op_tracker.h"
 #include "client/rpc/convert.h"
 #include "common/base/log.h"
-#include "common/base/planted_bug.h"
 #include "common/wire/bounds.h"
 #include "common/wire/footprint.h"
 #include "common/wire/write_name.h"
@@ -177,8 +176,7 @@ void Flusher::piece_done(const InodePtr& inode,
                          const Status& status) {
     if (!status.is_ok() && !inode->lost) events_.on_failure(*inode, status.code());
     Held* held = inode->lost ? nullptr : inode->held.get();
-    const bool is_in_tail = held != nullptr && status.is_ok() && piece.end() > held->tail_start() &&
-                            !planted_bug("client.tail_not_kept");
+    const bool is_in_tail = held != nullptr && status.is_ok() && piece.end() > held->tail_start();
     inode->unwritten.piece_ended(piece, is_in_tail, loop_.now());
     if (held != nullptr) {
         // Bytes that were fetched while the piece was under way may be from before it.

@@ -208,7 +208,7 @@ void Leases::on_acquired(const InodePtr& inode,
         return fail_waiters(*inode, answer.status);
     }
     const bool is_void = inode->lease.is_void(answer.reply.grant_number, times_given_back);
-    if (is_void && !planted_bug("client.grant_after_recall")) return;
+    if (is_void) return;
     if (answer.reply.lease != wire::LeaseMode::write) return;
     if (inode->reclaim != Reclaim::none) return end_reclaim(inode, answer.reply);
     const Nanos now = loop_.now();
@@ -224,7 +224,7 @@ void Leases::take(const InodePtr& inode, uint64_t times_given_back, const wire::
     if (inode->busy() || inode->lease.writes()) return;
     // The leader may believe that we hold what was void before it came: it asks when it matters.
     const bool is_void = inode->lease.is_void(reply.grant_number, times_given_back);
-    if (is_void && !planted_bug("client.grant_after_recall")) return;
+    if (is_void) return;
     if (reply.lease == wire::LeaseMode::none) {
         if (!inode->lease.held() && reply.attr) inode->opens.attr = to_attr(*reply.attr);
         return;
@@ -471,11 +471,8 @@ void Leases::end_reclaim(const InodePtr& inode, const wire::MetaReplyT& grant) {
     const bool unchanged =
         permitted && held.has_same_contents(*now) && (now->nlink > 0 || held.attr.nlink == 0);
     const bool matters = inode->dirty() || inode->reclaim == Reclaim::all;
-    if (!unchanged && permitted && now->nlink > 0 && !planted_bug("client.appends_conflict") &&
-        append_again(inode, grant))
-        return;
-    if (!unchanged && matters && !planted_bug("client.reclaim_unchecked"))
-        return abandon(inode->ino);
+    if (!unchanged && permitted && now->nlink > 0 && append_again(inode, grant)) return;
+    if (!unchanged && matters) return abandon(inode->ino);
     inode->reclaim = Reclaim::none;
     inode->unwritten.requeue(held.tail_start());
     held.written_end = held.attr.size;

@@ -204,8 +204,8 @@ void Locks::on_answer(InodeId ino, uint64_t serial, const MetaAnswer& answer) {
     File& file = found->second;
     file.declaring = 0;
     const uint64_t grant = answer.reply.lock_lease;
-    if ((serial <= attached_at_ && !planted_bug("client.old_verdict_counts")) ||
-        answer.status.code() == Errc::conflict || (grant != 0 && grant <= void_grants_)) {
+    if (serial <= attached_at_ || answer.status.code() == Errc::conflict ||
+        (grant != 0 && grant <= void_grants_)) {
         return changed(ino);
     }
     if (grant != 0) return take_lease(ino, grant);
@@ -358,7 +358,7 @@ void Locks::time_out_waiters() {
 
 void Locks::drop_held(InodeId ino) {
     for (const Lock& one : files_[ino].remove_if([](const Lock&) { return true; })) {
-        if (planted_bug("client.lost_lock_forgotten") || !lost_.add(ino, one)) continue;
+        if (!lost_.add(ino, one)) continue;
         LFS_LOG(error,
                 "{0} has lost its lock on inode {1} through `lumeofs client break` or an "
                 "outage: all its changes fail with EIO until it closes that file",

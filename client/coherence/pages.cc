@@ -83,8 +83,7 @@ void Pages::read(const InodePtr& inode,
         auto& refilled = inode->pages.refilled;
         if (refilled.size() == 2 * kRefillsNoted)
             refilled.erase(refilled.begin(), refilled.begin() + kRefillsNoted);
-        if (inode->opens.mappers > 0 && !planted_bug("client.refill_unnoticed"))
-            refilled.push_back({range, caller.pid});
+        if (inode->opens.mappers > 0) refilled.push_back({range, caller.pid});
         const uint64_t number = ++last_number_;
         inode->pages.reading[number] = [=, this] { read(inode, range, caller, fetch, done); };
         fetch([=](Result<ReadData> data) {
@@ -116,8 +115,7 @@ void Pages::begin_append(const InodePtr& inode,
                          const FatePtr& fate,
                          StatusDone go) {
     KernelPages& pages = inode->pages;
-    if (!pages.revoked || planted_bug("client.append_during_sweep"))
-        return begin_write(inode, std::move(go));
+    if (!pages.revoked) return begin_write(inode, std::move(go));
     const auto served = [inode, go = std::move(go)](const Status& status) {
         inode->pages.revoked = false;
         go(status);
@@ -132,12 +130,10 @@ Done<uint64_t> Pages::appended(
     return [=, this](const Result<uint64_t>& written) {
         const Task answer = once([=] {
             if (inode->lost) return done(Status(Errc::io, "the session was ended"));
-            if (!planted_bug("client.displaced_end_untold"))
-                inode->pages.displaced_end = offset + assumed.length;
+            inode->pages.displaced_end = offset + assumed.length;
             done(written);
         });
-        if (way != Way::through_pages || planted_bug("client.displaced_pages_stay"))
-            return answer();
+        if (way != Way::through_pages) return answer();
         const uint64_t from = page_start(std::min(offset, assumed.offset));
         const uint64_t last = last_partial_page(assumed).offset;
         const Task drop_rest = once([=, this] {
@@ -186,7 +182,7 @@ Done<uint64_t> Pages::pass(const InodePtr& inode,
 }
 
 StatusDone Pages::pass_hole(const InodePtr& inode, DataRange hole, StatusDone done) {
-    if (!inode->may_store() || planted_bug("client.page_fills_hole")) return done;
+    if (!inode->may_store()) return done;
     const Done<uint64_t> passed =
         pass(inode,
              Way::past_pages,
@@ -283,7 +279,7 @@ void Pages::serve_unleased(const InodePtr& inode) {
 Status Pages::check_unleased(const InodePtr& inode, Way way) {
     std::optional<uint64_t>& version = inode->pages.unleased_version;
     if (version == inode->held->attr.data_version) version.reset();
-    if (!version || way != Way::of_page || planted_bug("client.unleased_page_unchecked")) return {};
+    if (!version || way != Way::of_page) return {};
     loop_.post([this, inode] {
         if (!inode->lost) abandon(inode);
     });
@@ -384,7 +380,7 @@ bool Pages::may_be_mapped(InodeId ino) const {
 // writes no page back during a truncation.
 void Pages::before_setattr(InodeId ino, const SetAttrs& attrs, const Task& done) {
     const InodePtr inode = inodes_.find(ino);
-    const bool sets_time = attrs.mtime && !attrs.size && !planted_bug("client.store_after_utimes");
+    const bool sets_time = attrs.mtime && !attrs.size;
     if (attrs.size && inode) end_batch(inode);
     if (attrs.flags || sets_time) return collect_stores(ino, done);
     done();
@@ -458,9 +454,7 @@ void Pages::drop_stale(const InodePtr& inode) {
 }
 
 void Pages::when_fresh(Task go) {
-    stale_.empty() || planted_bug("client.lock_before_sweep")
-        ? go()
-        : wait_for_fresh_.push_back(std::move(go));
+    stale_.empty() ? go() : wait_for_fresh_.push_back(std::move(go));
 }
 
 void Pages::hold_reads(bool holds) {
@@ -547,7 +541,7 @@ void Pages::sweep(const InodePtr& inode, Nanos patience) {
 void Pages::watch(const InodePtr& inode, const std::shared_ptr<Sweep>& state, Nanos patience) {
     state->timer = loop_.after(patience, [=, this] {
         if (planted_bug("client.sweep_holds_reads")) return;
-        state->spoiled |= !inode->pages.held.empty() && !planted_bug("client.sweep_not_repeated");
+        state->spoiled |= !inode->pages.held.empty();
         watch(inode, state, patience);
         serve_held(inode->pages);
     });

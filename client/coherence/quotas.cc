@@ -3,7 +3,6 @@
 
 #include "client/coherence/taken_space.h"
 #include "common/base/owner.h"
-#include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
 namespace {
@@ -174,8 +173,7 @@ Quotas::Verdict Quotas::compare(const Held& held, DataRange range, Asked asked) 
         const Account& account = accounts_.at(id);
         const uint64_t room = account.room.bytes(), all = account.uncommitted + growth;
         if (asked && growth > room) return Verdict::refused;
-        const bool bounded = all <= kUncommittedMax || (asked && growth > kUncommittedMax / 2) ||
-                             planted_bug("client.room_without_commit");
+        const bool bounded = all <= kUncommittedMax || (asked && growth > kUncommittedMax / 2);
         if (all > room || !bounded) verdict = Verdict::ask;
     }
     return verdict;
@@ -307,7 +305,7 @@ void Quotas::resume_writers() {
 }
 
 void Quotas::commit_if_due(const InodePtr& inode) {
-    if (!inode->held || planted_bug("client.room_without_commit")) return;
+    if (!inode->held) return;
     Inodes::Table due;
     for (const InodeId id : inode->held->quota_accounts) {
         Account& account = accounts_.at(id);

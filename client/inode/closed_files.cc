@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "client/base/idle_time.h"
-#include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
 namespace {
@@ -135,7 +134,7 @@ InodePtr ClosedFiles::expand(const Compact& file) const {
     held.is_inline = file.is_inline;
     held.size = held.written_end = file.size;
     held.mtime = file.mtime;
-    if (!planted_bug("client.compact_file_reads_zeros")) held.omit_contents();
+    held.omit_contents();
     return inode;
 }
 

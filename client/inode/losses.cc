@@ -292,7 +292,6 @@ Status Losses::admit(const Caller& caller, Act act, InodeId subject, uint32_t in
     if (act == Act::read) {
         const LossKey refusal{.kind = LossKind::refusal, .ino = subject, .author = caller.author};
         if (!mark && (inode_flags & kStoppingRenames) == 0) lost_.erase(refusal);
-        if (planted_bug("client.marked_file_copied")) return {};
         if (lost_.find(refusal)) return marked_file(Errc::io);
         if (!has_lost_data) return {};
     }
@@ -466,7 +465,6 @@ void Losses::created(InodeId ino, const Counts& began) {
 
 // A loss during the call is one that its caller cannot have known of.
 void Losses::discarded(InodeId ino, const Counts& began) {
-    if (planted_bug("client.fence_outlives_file")) return;
     lost_.erase_if(lost_.of(LossKind::fence, ino), [&](const auto&, const auto& fence) {
         return !fence.has(LossEntry::kOfNames) && fence.number <= serial_of(began);
     });

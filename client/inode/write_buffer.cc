@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "common/base/assert.h"
-#include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
 namespace {
@@ -220,8 +219,7 @@ std::optional<WriteBuffer::Piece> WriteBuffer::take_any(uint64_t target) {
     for (size_t left = waiting_.size(); left > 0; --left, ++it) {
         if (it == waiting_.end()) it = waiting_.begin();
         if (it->second.number > target || is_saturated(it->first)) continue;
-        if (in_flight_overlaps(it->first, it->second.used) &&
-            !planted_bug("client.overlapping_writes")) {
+        if (in_flight_overlaps(it->first, it->second.used)) {
             continue;
         }
         taken_to_ = it->first;
@@ -294,10 +292,7 @@ WriteBuffer::Piece WriteBuffer::take_joined(const Piece& base) {
 
 void WriteBuffer::finish(uint64_t offset) {
     auto it = in_flight_.find(offset);
-    if (it == in_flight_.end()) {
-        LFS_ASSERT(planted_bug("client.overlapping_writes"));
-        return;
-    }
+    LFS_ASSERT(it != in_flight_.end());
     bytes_ -= it->second.used;
     in_flight_.erase(it);
 }

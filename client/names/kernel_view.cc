@@ -59,7 +59,7 @@ bool KernelView::lend_as(InodeId dir,
                          InodeId new_dir,
                          const std::string& new_name) {
     const auto from = inodes_.find(dir);
-    if (from == inodes_.end() || planted_bug("client.rename_keeps_time")) return false;
+    if (from == inodes_.end()) return false;
     const auto old = from->second.names.find(name);
     if (old == from->second.names.end() || old->second <= loop_.now()) return false;
     const Nanos until = old->second, told = from->second.told;
@@ -118,7 +118,7 @@ void KernelView::take_back(InodeId ino, Task done) {
     lent.recalls.push_back(std::move(done));
     if (std::exchange(lent.taken_back, true)) return;
     if (std::max(lent.attr_until, lent.names_until) > loop_.now()) hold_back(ino);
-    const Nanos settled = planted_bug("client.late_answer_stays") ? 0 : lent.told + kSettle;
+    const Nanos settled = lent.told + kSettle;
     if (lent.is_new_file && settled > loop_.now())
         new_files_held_back_until_ = loop_.now() + kHeldBack;
     loop_.at(settled, [this, ino] { give_order(ino); });
@@ -150,7 +150,7 @@ void KernelView::close_gate(InodeId dir) {
 
 bool KernelView::is_gated(InodeId dir) const {
     const auto lent = inodes_.find(dir);
-    return lent != inodes_.end() && lent->second.gated && !planted_bug("client.gate_is_open");
+    return lent != inodes_.end() && lent->second.gated;
 }
 
 void KernelView::give_order(InodeId ino) {

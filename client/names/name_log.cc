@@ -6,7 +6,6 @@
 #include "client/rpc/convert.h"
 #include "common/base/cluster_time.h"
 #include "common/base/log.h"
-#include "common/base/planted_bug.h"
 #include "common/wire/bounds.h"
 #include "common/wire/footprint.h"
 
@@ -198,8 +197,7 @@ void NameLog::on_answer(MetaAnswer answer) {
 }
 
 bool NameLog::replay_after(const Status& failure) {
-    if (replay_.sent || failure.code() != Errc::recall || planted_bug("client.log_not_replayed"))
-        return false;
+    if (replay_.sent || failure.code() != Errc::recall) return false;
     if (std::exchange(replay_.active, true)) return true;
     LFS_LOG(warn, "a lease was lost: replaying {} logged changes", entries_.size());
     ++replay_.count;

@@ -150,7 +150,7 @@ void WrittenDirectories::on_recall(const wire::RecallT& recall) {
                       loop_.now() - directory.used < kKeptAgainstReaders;
     if (recall.kind != wire::RecallKind::flush || !busy || !wants_any()) return give_back(dir);
     // The reader's kernel must hear of a rename or removal, which only the leader can announce.
-    if (!planted_bug("client.flushed_directory_alone")) names_.cache().show_elsewhere(dir);
+    names_.cache().show_elsewhere(dir);
     wire::RecallAckT ack;
     ack.ino = recall.ino;
     ack.recall = recall.number;

@@ -54,7 +54,7 @@ void AppendCalls::end_filling(InodeId ino, uint64_t requests) {
 
 void AppendCalls::before_attributes(InodeId ino, bool raised, const Task& go) {
     const auto found = calls_.find(ino);
-    if (found == calls_.end() || planted_bug("client.read_during_displaced_call")) return go();
+    if (found == calls_.end()) return go();
     Call& call = found->second;
     if (!call.fills_pages || (!raised && call.readers.empty())) return go();
     call.readers.emplace_back(once(go));

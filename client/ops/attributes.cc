@@ -210,7 +210,7 @@ void Attributes::join_data(const Caller& caller,
                            const Done<Attr>& done) {
     const SetAttrs plain = with_present(attrs, FileTime::of(meta_.cluster_now()));
     if (inode->unwritten.is_all_in_log()) {
-        if (!planted_bug("client.attributes_outlive_data")) names_.log().rest_on(inode->ino);
+        names_.log().rest_on(inode->ino);
         return set(caller, inode->ino, plain, [=](const Result<Attr>& attr) {
             if (!attr || !inode->held || !inode->unwritten.is_all_in_log()) return done(attr);
             add_gathered(inode->held->gathered, plain);  // shown until the commit is answered

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/base/planted_bug.h"
 #include "common/wire/bounds.h"
 
 namespace lumeofs::client {
@@ -101,7 +100,7 @@ void DirectoryPrefetch::opened(InodeId ino) {
     const InodePtr inode = inodes_.find(ino);
     const bool is_first = inode && (std::exchange(inode->opened_ahead, false) || !inode->held);
     File* file = listed_.find(ino);
-    if (!file || planted_bug("client.no_directory_prefetch")) return;
+    if (!file) return;
     Directory& directory = *directories_.find(file->directory);
     if (!names_.counts({}) || !names_.attr(directory.ino)) return;  // it is being changed
     if (directory.first_opens < kOpensPerBatchEarned) directory.next_in_batch = file->position;

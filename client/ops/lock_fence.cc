@@ -3,7 +3,6 @@
 
 #include <algorithm>
 
-#include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
 
 namespace lumeofs::client {
@@ -43,7 +42,6 @@ void LockFence::on_locks_lost(const std::vector<uint64_t>& inodes) {
         holders_known_ &= loss.holders_known;
         if (loss.was_held) files.insert(InodeId{ino});
     }
-    if (planted_bug("client.lost_lock_guards_nothing")) return;
     // A process that believes it holds the lock must not go on through a descriptor or mapping.
     for (const auto& [id, file] : inodes_.handles()) {
         if (files.empty() || !file->writer || !file->inode || file->inode->lost) continue;

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "client/base/idle_time.h"
-#include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
 namespace {
@@ -290,8 +289,7 @@ void OpenFiles::check_reader(const Handle& file, const Caller& caller, const Sta
 bool OpenFiles::kernel_pages_hold(const Inode& inode) const {
     const uint64_t version = inodes_.page_versions().of(inode.ino);
     return version != 0 && leases_.knows_attr(inode) && !inode.dirty() &&
-           (version == inode.held->attr.version || planted_bug("client.pages_of_any_version")) &&
-           !attributes_.atimes().is_due(inode.held->attr);
+           version == inode.held->attr.version && !attributes_.atimes().is_due(inode.held->attr);
 }
 
 // The version at which an open needs no inline data, because no read is expected. 0: none.

@@ -9,7 +9,6 @@
 
 #include "client/rpc/convert.h"
 #include "common/base/log.h"
-#include "common/base/planted_bug.h"
 #include "common/wire/gateway_session.h"
 
 namespace lumeofs::client {
@@ -96,8 +95,7 @@ void Salvage::report(const NameLog::Entry& entry) {
 }
 
 void Salvage::enqueue(File file) {
-    if (options_.mount_path == wire::kGatewayClient || planted_bug("client.nothing_salvaged"))
-        return;
+    if (options_.mount_path == wire::kGatewayClient) return;
     queue_.push_back(std::move(file));
     if (queue_.size() > 1) return;
     progressed_at_ = loop_.now();

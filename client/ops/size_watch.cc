@@ -3,8 +3,6 @@
 
 #include <utility>
 
-#include "common/base/planted_bug.h"
-
 namespace lumeofs::client {
 namespace {
 
@@ -21,7 +19,7 @@ bool is_only_read(const Inode& inode) {
 }  // namespace
 
 void SizeWatch::tick() {
-    if (!pages_.can_raise_sizes() || planted_bug("client.size_unwatched")) return;
+    if (!pages_.can_raise_sizes()) return;
     if (!position_) {
         if (loop_.now() < next_round_) return;
         next_round_ = loop_.now() + kSizeRound;

@@ -4,7 +4,6 @@
 #include <sys/stat.h>
 
 #include "client/rpc/convert.h"
-#include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
 
@@ -92,8 +91,7 @@ void ViewFiles::read(const Caller& caller,
                      DataRange range,
                      Done<ReadData> done) {
     if (file->inode->lost) return done(Errc::io);
-    if (file->inode->held->small() || planted_bug("client.removed_snapshot_is_read"))
-        return reader_.read(caller, file, range, std::move(done));
+    if (file->inode->held->small()) return reader_.read(caller, file, range, std::move(done));
     reader_.read(caller, file, range, [=, this](const Result<ReadData>& data) {
         wire::GetAttrT op;
         op.ino = file->ino.value;

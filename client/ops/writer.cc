@@ -145,8 +145,7 @@ void Writer::admit(const Caller& caller,
     if (verdict == Quotas::Verdict::refused) return done(Errc::dquot);
     if (verdict == Quotas::Verdict::ask) return ask_quotas(caller, file, job, {offset, size}, done);
     // The inode must name this session before data is acknowledged that the empty file lacks (R3).
-    if (held.is_unknown_writer() && !job.announced && job.way != Way::of_page &&
-        !planted_bug("client.first_write_unannounced")) {
+    if (held.is_unknown_writer() && !job.announced && job.way != Way::of_page) {
         WriteJob again = job;
         again.announced = true;
         inode->unwritten.touch();

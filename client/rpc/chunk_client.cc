@@ -273,7 +273,7 @@ uint64_t ChunkClient::add_write(Write write) {
         ++other.newer;
         const bool apart = other.offset + other.length <= write.offset ||
                            write.offset + write.length <= other.offset;
-        LFS_ASSERT(apart || planted_bug("client.overlapping_writes"));  // [10]
+        LFS_ASSERT(apart);  // [10]
     }
     const uint64_t number = ++last_write_no_;
     write.began = loop_.now();

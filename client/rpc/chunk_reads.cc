@@ -356,7 +356,7 @@ void ChunkClient::next_round(const ReadPtr& read, Errc why) {
     // A quick first failure may be a restart, so metad is asked only after a second one.
     if (rounds < 2 && !read->has_timed_out) return again(ok_status());
     // If members send us to the primary, it is what we wait for.
-    const bool sent_on = read->redirect != 0 && !planted_bug("client.blames_first_asked");
+    const bool sent_on = read->redirect != 0;
     const uint64_t first = read->asked.empty() ? 0 : read->asked.front();
     report(read->ino, read->chunk, sent_on ? read->redirect : first, why, again);
 }

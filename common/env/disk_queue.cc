@@ -3,7 +3,6 @@
 
 #include <algorithm>
 
-#include "common/base/planted_bug.h"
 #include "common/base/result.h"
 #include "common/env/shortage.h"
 
@@ -35,13 +34,12 @@ DiskQueue::~DiskQueue() {
 void DiskQueue::write(Write write) {
     if (!failure_.is_ok()) return;
     write_bytes_ += write.bytes;
-    const bool overtakes = planted_bug("queue.sync_overtakes") && write.bytes == 0;
-    writes_.insert(overtakes ? writes_.begin() : writes_.end(), {std::move(write), {}});
+    writes_.push_back({std::move(write), {}});
     schedule();
 }
 
 void DiskQueue::when_written(Task done) {
-    if (!is_writing() || planted_bug("queue.done_early")) return loop_.post(std::move(done));
+    if (!is_writing()) return loop_.post(std::move(done));
     if (writes_.empty()) return writing_->done.push_back(std::move(done));
     writes_.push_back({{}, std::move(done)});
     start_writes();
@@ -58,7 +56,7 @@ void DiskQueue::schedule() {
 bool DiskQueue::Job::write_next() {
     const Status result = writes[next++].call();
     if (status.is_ok()) status = result;
-    return next < writes.size() && (status.is_ok() || planted_bug("queue.continues_after_error"));
+    return next < writes.size() && status.is_ok();
 }
 
 bool DiskQueue::Job::lacks_space() const {

@@ -3,8 +3,6 @@
 
 #include <algorithm>
 
-#include "common/base/planted_bug.h"
-
 namespace lumeofs {
 namespace {
 
@@ -52,7 +50,7 @@ FileOverlay::WritePtr FileOverlay::add_write(uint64_t offset, const std::vector<
     for (const Buffer& part : parts) end += part.size();
     writes_.push_back(std::make_shared<Write>(Write{offset, end, parts}));
     for (const auto& weak : fetched_) {
-        const FetchedPtr range = planted_bug("queue.fetch_misses_write") ? nullptr : weak.lock();
+        const FetchedPtr range = weak.lock();
         if (range && offset < range->end && range->offset < end)
             range->newer.push_back(writes_.back());
     }
@@ -63,7 +61,6 @@ void FileOverlay::begin_fetch(const FetchedPtr& range) {
     std::erase_if(fetched_, [](const auto& weak) { return weak.expired(); });
     fetched_.push_back(range);
     range->data = Buffer::allocate(range->end - range->offset);
-    if (planted_bug("queue.read_misses_write")) return;
     for (const WritePtr& write : writes_) {
         if (write->offset < range->end && range->offset < write->end) range->newer.push_back(write);
     }

@@ -4,8 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/base/planted_bug.h"
-
 namespace lumeofs::fusefs {
 
 void ProgramOpens::opened(InodeId file, client::HandleId handle, Task reply) {
@@ -14,7 +12,7 @@ void ProgramOpens::opened(InodeId file, client::HandleId handle, Task reply) {
         prune_at_ = 2 * programs_.size() + 1;
     }
     programs_.emplace(file, handle);
-    if (file != closing_ || planted_bug("fuse.exec_overtakes_replay")) return reply();
+    if (file != closing_) return reply();
     waiting_.push_back(std::move(reply));
 }
 

@@ -8,7 +8,6 @@
 #include <cerrno>
 #include <cstring>
 
-#include "common/base/planted_bug.h"
 #include "fuse/kernel/open_reply.h"
 #include "fuse/serving/replay_barrier.h"
 
@@ -112,7 +111,6 @@ bool Script::has_returned(const ScriptedName& name) const {
 
 // The kernel would drop that directory's name, and detach the mounts below it (V3).
 InodeId Script::displaced_by(const ScriptedName& name) const {
-    if (planted_bug("fuse.replay_displaces_directory")) return {};
     if (has_returned(name) || host_.known.generations().is_retired(name.node)) return name.node;
     const KnownNodes& known = host_.known;
     const InodeId there = known.at(name.place);
@@ -133,7 +131,6 @@ client::Attr Script::attr_from_memory(InodeId node, uint32_t type) {
 
 // If the cluster is slow, the kernel keeps the attributes that it has (V4, V7).
 void Script::with_attr_of_file(const ScriptedName& name, const client::Done<client::Attr>& done) {
-    if (planted_bug("fuse.replay_invents_size")) return done(blank_attr(name.node, name.type));
     const auto answered = [=, this](const Result<client::Attr>& attr) {
         if (attr || attr.code() == Errc::noent || attr.code() == Errc::stale) return done(attr);
         done(attr_from_memory(name.node, name.type));
@@ -148,7 +145,6 @@ void Script::look_up(uint64_t unique, const Place& place) {
     if (!name || displaced)
         return void(host_.reply(unique, ReplayBarrier::refusal_of(FUSE_LOOKUP), {}));
     name->was_looked_up = true;
-    if (planted_bug("fuse.program_waits_for_replay")) resized_ = name->node;
     if (name->type == 0) return void(host_.reply(unique, ENOENT, {}));
     if (!name->node) return send_entry(unique, phantom_attr(*name));
     if (S_ISDIR(name->type) || name->is_gone)
@@ -182,8 +178,6 @@ void Script::get_attributes(uint64_t unique, InodeId node) {
     const auto is_parent = [node](const ScriptedName& one) { return one.place.parent == node; };
     if (!name && node != directory_ && std::ranges::none_of(names_, is_parent))
         return send(Status(Errc::perm));
-    if (planted_bug("fuse.replay_waits_under_lock"))
-        return host_.getattr(node, kPatienceForSize, lifetime_.guard(send));
     send(attr_from_memory(node, S_IFDIR));
 }
 
@@ -206,8 +200,7 @@ void Script::set_attributes(uint64_t unique, InodeId node) {
 // The request names no node. It is about ours only if the kernel has asked for each name (V2).
 void Script::change_names(uint64_t unique, const std::vector<Place>& places) {
     const bool is_ours = std::ranges::equal(places, names_, {}, {}, &ScriptedName::place) &&
-                         (std::ranges::all_of(names_, &ScriptedName::was_looked_up) ||
-                          planted_bug("fuse.replay_trusts_cached_name"));
+                         std::ranges::all_of(names_, &ScriptedName::was_looked_up);
     for (size_t index = 0; index < names_.size(); ++index) {
         if (has_returned(names_[index])) conflict_ = {index, names_[index].node};
     }

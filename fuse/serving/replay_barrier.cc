@@ -8,7 +8,6 @@
 #include <csignal>
 
 #include "common/base/assert.h"
-#include "common/base/planted_bug.h"
 #include "fuse/guard/device_gate.h"
 
 namespace lumeofs::fusefs {
@@ -19,8 +18,7 @@ namespace {
 bool is_from_kernel(const fuse_in_header& header, View request) {
     if (header.opcode == FUSE_WRITE && request.size() >= sizeof header + sizeof(fuse_write_in)) {
         const auto& write = *reinterpret_cast<const fuse_write_in*>(&header + 1);
-        return (write.write_flags & FUSE_WRITE_CACHE) != 0 &&
-               !planted_bug("fuse.barrier_refuses_pages");
+        return (write.write_flags & FUSE_WRITE_CACHE) != 0;
     }
     return header.opcode == FUSE_RELEASE || header.opcode == FUSE_RELEASEDIR ||
            header.opcode == FUSE_FORGET || header.opcode == FUSE_BATCH_FORGET ||
@@ -35,7 +33,7 @@ ReplayBarrier::Origin ReplayBarrier::origin_of(View request) const {
     const bool is_marked = !is_clear() && static_cast<pid_t>(header.pid) == saved_.thread;
     if ((!has_identity && !is_marked) || is_from_kernel(header, request)) return Origin::program;
     if (is_marked && is_own_) return has_identity ? Origin::own_replay : Origin::refused;
-    if (has_identity && !planted_bug("fuse.replay_identity_ignored")) return Origin::refused;
+    if (has_identity) return Origin::refused;
     return is_marked && has_thread() ? Origin::refused : Origin::program;
 }
 
@@ -91,7 +89,6 @@ std::unique_ptr<wire::SavedReplaysT> ReplayBarrier::save() const {
 
 void ReplayBarrier::restore(const wire::SavedReplaysT& saved) {
     saved_ = saved;
-    if (planted_bug("fuse.replay_thread_forgotten")) saved_.thread = 0;
     tick();
 }
 

@@ -4,8 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/base/planted_bug.h"
-
 namespace lumeofs::consensus {
 
 Compaction::Compaction(DurableRaft& raft,
@@ -57,8 +55,8 @@ LogIndex Compaction::end_of_cut(const Checkpoint& done, const SnapshotSenders* s
     const LogStore& log = *raft_.storage().log;
     const LogIndex applied = raft_.state().applied();
     const raft::NodeStatus core = raft_.status();
-    LogIndex end = planted_bug("consensus.cut_above_checkpoint") ? applied : done.index;
-    end = std::min({end, applied, core.applied, log.index_before_tail(done.bytes_kept)});
+    LogIndex end =
+        std::min({done.index, applied, core.applied, log.index_before_tail(done.bytes_kept)});
     // The followers count, though not at any price.
     if (senders == nullptr || log.live_bytes() >= 4 * bytes_max_ + senders->extra_log_bytes())
         return end;

@@ -373,8 +373,7 @@ void RaftDriver::read_barrier(ReadDone done) {
 // leader has answered itself are applied; others need not be seen. The timeout is the voter's, and
 // differs from this metad's while a change of the setting is rolled out.
 bool RaftDriver::read_lease_holds() const {
-    uint32_t ticks = std::min(options_.election_ticks, options_.others_election_ticks);
-    if (planted_bug("consensus.own_timeout_trusted")) ticks = options_.election_ticks;
+    const uint32_t ticks = std::min(options_.election_ticks, options_.others_election_ticks);
     const Nanos timeout = options_.tick * ticks;
     return ready_ && quorum_contact() >= 0 && env_.loop.now() < quorum_contact() + timeout * 3 / 4;
 }
@@ -463,7 +462,6 @@ void RaftDriver::on_push(const Hello& from, const RpcPush& push) {
 // one that was replaced by a leader (witness.h). It becomes a new server, which has no vote until
 // it is taken in.
 Status RaftDriver::check_life(const Sender& sender) {
-    if (planted_bug("consensus.older_disk_votes")) return Status();
     if (sender.seen.disk == storage_->identity.node_uuid &&
         went_back(storage_->start, sender.seen)) {
         // A metad that remembers it says it again when it hears this disk.

@@ -3,8 +3,6 @@
 
 #include <iterator>
 
-#include "common/base/planted_bug.h"
-
 namespace lumeofs::consensus {
 
 Leadership::Leadership(Loop& loop, DurableRaft& raft, const Group& group, PeerLinks& links)
@@ -31,7 +29,7 @@ void Leadership::follow(const raft::Update& update) {
     }
     const auto found = rounds_.find(update.quorum_round);
     if (found == rounds_.end()) return;  // noted before
-    quorum_contact_ = planted_bug("consensus.lease_from_answer") ? loop_.now() : found->second;
+    quorum_contact_ = found->second;
     rounds_.erase(rounds_.begin(), std::next(found));
 }
 

@@ -6,7 +6,6 @@
 #include <algorithm>
 
 #include "common/base/log.h"
-#include "common/base/planted_bug.h"
 
 namespace lumeofs::consensus {
 namespace {
@@ -162,7 +161,6 @@ Result<BatchHeader> LogRecovery::read_batch(LogStore::Segment& segment,
 // The batch at `offset` is bad. Is there proof that it was synced once?
 Status LogRecovery::find_witness(LogStore::Segment& segment, uint64_t offset) {
     const uint64_t bad = store_.last_batch_ + 1;
-    if (planted_bug("consensus.damage_is_tail")) return Status();
     if (synced_hint_ >= bad || store_.synced_batch_ >= bad) {
         return damaged(segment, offset, why_bad_ + ", but it was synced");
     }

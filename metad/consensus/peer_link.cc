@@ -6,7 +6,6 @@
 #include <algorithm>
 
 #include "common/base/log.h"
-#include "common/base/planted_bug.h"
 #include "common/base/words.h"
 #include "common/env/host_lookup.h"
 #include "common/wire/method.h"
@@ -191,7 +190,7 @@ void PeerLinks::heard(const Sender& sender, bool is_replacement) {
     if (link != nullptr) link->heard(sender.in_vain);
     if (!sender.address.empty() && (link == nullptr || !is_replacement))
         open(sender.node, AddressSource::peer, sender.address);
-    if (is_replacement || planted_bug("consensus.moves_not_passed_on")) return;
+    if (is_replacement) return;
     for (const auto& [node, address] : sender.moved) {
         if (PeerLink* const other = find(node)) other->learn(AddressSource::third_party, address);
     }

@@ -4,7 +4,6 @@
 #include <fmt/format.h>
 
 #include "common/base/checksum.h"
-#include "common/base/planted_bug.h"
 #include "metad/consensus/log_format.h"
 #include "metad/consensus/log_queue.h"
 
@@ -56,7 +55,6 @@ std::string SharedLog::path_of(const Segment& segment) const {
 }
 
 Status SharedLog::replay() {
-    if (planted_bug("consensus.shared_log_unread")) return {};
     Buffer all = Buffer::allocate(bytes_);
     LFS_ASSIGN(const size_t size, file_->read_at(0, all.mutable_view()));
     for (uint64_t at = 0; at + kBlockHeadBytes <= size;) {

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 
-#include "common/base/planted_bug.h"
 #include "metad/leader/core.h"
 #include "metad/namespace/records/settings.h"
 
@@ -24,7 +23,7 @@ void LeaseLengths::inherit() {
     ServiceSettings& awaited = leader_.settings;
     own_node_lease_ = awaited.node_lease;
     own_client_lease_ = awaited.client_lease;
-    if (recorded() <= own_node_lease_ || planted_bug("metad.leases_not_inherited")) return;
+    if (recorded() <= own_node_lease_) return;
     awaited.node_lease = recorded();
     awaited.client_lease = client_lease_beside(recorded());
     inherited_until_ = leader_.since + awaited.client_lease;

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/base/planted_bug.h"
 #include "common/base/release.h"
 #include "common/env/file_system.h"
 #include "common/env/side_work.h"
@@ -127,7 +126,7 @@ bool StateMachine::begin_read() {
 }
 
 bool StateMachine::end_read(const Task& retry) {
-    if (db_->end_attempt() || planted_bug("ns.void_read_is_used")) return true;
+    if (db_->end_attempt()) return true;
     tables_->forget_derived();
     loader_->load_missed(retry);
     return false;

@@ -160,7 +160,7 @@ bool Core::check_term(const Message& message) {
     const bool asks_vote =
         message.type == MessageType::vote_request || message.type == MessageType::pre_vote_request;
     if (asks_vote && message.term >= hard_.term && !message.transfer &&
-        (hears_leader() || (start_pause_left_ > 0 && !planted_bug("raft.vote_after_restart")))) {
+        (hears_leader() || start_pause_left_ > 0)) {
         // A leader that a quorum has just answered may count on it (Raft 4.2.3, 6.4.1): the term is
         // not even looked at. After a start we may have been part of such a quorum [26].
         return false;
@@ -323,10 +323,6 @@ void Core::finish_messages() {
         bool now = hard_durable && out.relies_on <= log_.stable();
         // A pre-vote request promises nothing.
         if (out.message.type == MessageType::pre_vote_request) now = true;
-        if (out.message.type == MessageType::vote_response &&
-            planted_bug("raft.vote_not_persisted")) {
-            now = true;
-        }
         // A leader exists only after its own vote was durable, so its messages never wait: they
         // overlap its own disk write (Raft 10.2.1).
         LFS_ASSERT(now || !is_leader());

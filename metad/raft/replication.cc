@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "common/base/assert.h"
-#include "common/base/planted_bug.h"
 #include "metad/raft/core.h"
 #include "metad/raft/membership.h"
 #include "metad/raft/quorum.h"
@@ -259,7 +258,7 @@ void Core::maybe_commit() {
     if (index <= log_.commit()) return;
     // Raft 3.6.2 (figure 3.7): only an entry of the own term is committed by counting; older ones
     // follow it. An older one on a majority may still be overwritten by a leader that lacks it.
-    if (log_.term_at(index) != hard_.term && !planted_bug("raft.commit_old_term")) return;
+    if (log_.term_at(index) != hard_.term) return;
     const bool was_ready = own_term_committed();
     const uint64_t bytes = log_.cost_bytes(log_.commit() + 1, index);
     LFS_ASSERT(bytes <= uncommitted_bytes_);

@@ -2,7 +2,6 @@
 #include "metad/service/mirror_service.h"
 
 #include "common/base/log.h"
-#include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "metad/chunks/repair/housekeeper.h"
 #include "metad/chunks/state/cluster_space.h"
@@ -67,7 +66,6 @@ Status MirrorService::prepare(SessionId asker, wire::MirrorStepT* step) {
         for (const auto& piece : page.pieces) inodes.insert(piece->ino);
     }
     inodes.erase(0);
-    if (verb == Verb::apply && planted_bug("metad.cut_recalls_nothing")) inodes.clear();
     step->inodes.assign(inodes.begin(), inodes.end());
     return {};
 }
@@ -153,7 +151,7 @@ Result<Bytes> MirrorService::answer(SessionId asker, const wire::AskMirrorT& ask
 // A new leader takes no snapshot while a session that may hold write leases has not attached.
 // That of a killed daemon has nothing to lose, and a living daemon opens another.
 void MirrorService::evict_dead_daemons() {
-    if (std::exchange(has_evicted_, true) || planted_bug("mirror.awaits_dead_daemon")) return;
+    if (std::exchange(has_evicted_, true)) return;
     for (const SessionRow& row : leader_.state.sessions()) {
         const LiveSession* session = leader_.clients.sessions.active(row.id);
         if (session && !session->known && row.mount == wire::kMirrorSessionName)

@@ -270,7 +270,6 @@ void NamespaceService::recall_readers(const RunningPtr& run) {
         leader_.clients.readers.recall_others(run->session, ino, leader_.loop.now(), recalled);
     }
     for (InodeId ino : run->targets) {  // permission leases, including the author's
-        if (planted_bug("metad.permissions_not_recalled")) break;
         ++run->recalling;
         const InodeId lease = wire::permission_lease_of(ino);
         leader_.clients.readers.recall_others({}, lease, leader_.loop.now(), recalled);

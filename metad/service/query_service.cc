@@ -6,7 +6,6 @@
 #include <algorithm>
 
 #include "common/base/inode_flags.h"
-#include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
 #include "common/wire/views.h"
@@ -183,8 +182,7 @@ bool QueryService::is_for_mirror(const std::shared_ptr<Asked>& asked) {
     if (layout && (leader_.clients.readers.has(session, InodeId{layout->ino}) ||
                    leader_.clients.leases.held(session, InodeId{layout->ino}) != Lease::none))
         return false;
-    return !planted_bug("metad.half_a_cut_is_shown") &&
-           sessions_.hold_back().defers([this, asked] { query(asked); });
+    return sessions_.hold_back().defers([this, asked] { query(asked); });
 }
 
 // True: it is answered. A session that has gone meanwhile has no export to be held to.

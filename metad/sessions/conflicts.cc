@@ -12,7 +12,6 @@
 #include "common/base/acl.h"
 #include "common/base/inode_flags.h"
 #include "common/base/log.h"
-#include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
 #include "metad/namespace/records/sessions.h"
 #include "metad/namespace/records/write_fence.h"
@@ -71,8 +70,7 @@ public:
                   const wire::AttrT& now)
         : clients_(clients), session_(session), batch_(batch), now_(now), ino_{now.ino} {
         const auto seen = std::ranges::find(batch.seen, now.ino, &wire::InodeVersion::ino);
-        if (seen != batch.seen.end() && clients.leader.format().has(Feature::last_changes) &&
-            !planted_bug("metad.replay_trusts_ctime"))
+        if (seen != batch.seen.end() && clients.leader.format().has(Feature::last_changes))
             seen_version_ = seen->version();
     }
 
@@ -166,8 +164,7 @@ bool has_unknown_files(const Clients& clients, SessionId session) {
     if (const auto dormant = record::DormantSession::load(clients.leader.records(), session))
         return dormant->phase != record::DormantSession::Phase::asleep_marked;
     if (live && !live->known) return true;
-    return clients.leader.state.is_lost_writer(session) &&
-           !planted_bug("metad.lost_writer_forgotten");
+    return clients.leader.state.is_lost_writer(session);
 }
 
 bool is_unknown_writer(const LeaderCore& leader, SessionId session, const wire::AttrT& file) {
@@ -180,8 +177,7 @@ bool is_unknown_writer(const LeaderCore& leader, SessionId session, const wire::
 // earlier empty file too: those are suspect while the session is missing or dormant.
 bool may_be_incomplete(const Clients& clients, const wire::AttrT& file) {
     if ((file.flags & InodeFlags::kMayLackData) != 0) return true;
-    if (!S_ISREG(file.mode) || file.size > 0 || planted_bug("metad.unknown_writer_trusted"))
-        return false;
+    if (!S_ISREG(file.mode) || file.size > 0) return false;
     if (has_unknown_files(clients, clients.leader.state.last_change(InodeId{file.ino}).session))
         return true;
     const Nanos elected =
@@ -216,7 +212,6 @@ Status check_replay(Clients& clients, SessionId session, const wire::BatchT& bat
         return Status(Errc::inval, "this operation cannot be replayed without a lease");
     if (const InodeId file = wire::footprint_of(op).write_lease)
         LFS_TRY(ExportGuard(clients, session).check_data(file, true));
-    if (planted_bug("metad.replay_unchecked")) return {};
     const auto* rename = op.AsRename();
     if (rename && clients.leader.state.resolve(InodeId{rename->parent}, rename->name) !=
                       InodeId{logged.subject})
@@ -242,9 +237,7 @@ Status check_replay(Clients& clients, SessionId session, const wire::BatchT& bat
 
 Status check_replacement(Clients& clients, SessionId session, const wire::MutationOpUnion& op) {
     const auto* rename = op.AsRename();
-    if (!rename || (rename->flags & wire::kRenameNoReplace) != 0 ||
-        planted_bug("metad.incomplete_replaces"))
-        return {};
+    if (!rename || (rename->flags & wire::kRenameNoReplace) != 0) return {};
     const auto find = [&](uint64_t parent, const std::string& name) {
         const auto ino = clients.leader.state.resolve(InodeId{parent}, name);
         return ino ? clients.leader.state.inode(*ino) : std::nullopt;

@@ -62,8 +62,7 @@ bool DirectoryLeases::flush_covers(SessionId session,
         const InodeId directory = cover(session, ino);
         if (!directory || !flushed->insert(directory).second) continue;
         expire_flush_waits();
-        if (flush_waits_[directory] > kFlushWaitPerSecondMax ||
-            planted_bug("metad.query_revokes")) {
+        if (flush_waits_[directory] > kFlushWaitPerSecondMax) {
             flush_waits_.erase(directory);
             pauses_.erase(directory);  // mere readers cause only the shortest pause
             return revoke_covers(session, {ino}, std::move(again));
@@ -111,7 +110,7 @@ void DirectoryLeases::on_mkdir(SessionId session, const wire::MetaReplyT& reply)
 }
 
 void DirectoryLeases::note_request(SessionId session, InodeId ino) {
-    if (creators_.empty() || planted_bug("metad.seen_directory_private")) return;
+    if (creators_.empty()) return;
     const auto created = creators_.find(leader_.state.directory_of(ino));
     if (created != creators_.end() && created->second != session) creators_.erase(created);
 }
@@ -197,7 +196,6 @@ void DirectoryLeases::declare_cached(LiveSession& session) {
         return open.lent;
     });
     clients_.readers.keep_only(session.id, cached, now);
-    if (planted_bug("metad.declared_beside_writer")) return;
     // A rename declares its target directory before it has a lease there, and another session may
     // be writing it (N1).
     const LeaseTable& leases = clients_.leases;

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "common/base/log.h"
-#include "common/base/planted_bug.h"
 #include "common/rpc/keepalive.h"
 #include "common/wire/command_session.h"
 #include "common/wire/gateway_session.h"
@@ -74,8 +73,7 @@ void DormantSessions::on_silent(SessionId id) {
     }
     const auto row = leader_.state.session(id);
     if (!leader_.format().has(Feature::dormant_sessions) || session->evicted ||
-        (row && row->mount == wire::kGatewayClient) ||
-        (session->known && !session->outage.resumes) || planted_bug("metad.silent_is_ended"))
+        (row && row->mount == wire::kGatewayClient) || (session->known && !session->outage.resumes))
         return fencing_.end(id, "it has been silent for too long");
     if (session->lapse != Lapse::committed) return fencing_.lapse(id);
     if (!row || fencing_.is_proposing(id) || !clients_.chunkds.fence_in_force(row->fence_number))
@@ -129,7 +127,6 @@ void DormantSessions::unpark(SessionId id) {
 }
 
 bool DormantSessions::has_lost_locks(const LiveSession& session, InodeId ino) const {
-    if (planted_bug("metad.resumes_without_locks")) return false;
     if (session.known && !session.outage.locks_unknown)
         return session.outage.locks_taken.contains(ino);
     const auto row = leader_.state.session(session.id);

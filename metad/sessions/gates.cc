@@ -96,7 +96,7 @@ bool Gates::stops(const wire::MutationT& mutation, GatePtr& gate) {
     const std::vector<InodeId> tops = tops_of(mutation);
     if (tops.empty()) {
         open(gate);
-        if (closed_.empty() || planted_bug("metad.gate_lets_names_in")) return false;
+        if (closed_.empty()) return false;
         const auto* make = mutation.op.AsMake();
         const auto to_write = static_cast<uint32_t>(wire::OpenFlags::write);
         if (make && (make->open_flags & to_write) != 0)
@@ -111,7 +111,7 @@ bool Gates::stops(const wire::MutationT& mutation, GatePtr& gate) {
     gate->holds_all = holds_all(mutation.op);
     const bool at_rest = all_known_() && leases_below(*gate).empty();
     if (at_rest && !std::exchange(gate->closed, true)) closed_.push_back(gate);
-    const bool drains = at_rest && moves_ > 0 && !planted_bug("metad.gate_lets_names_in");
+    const bool drains = at_rest && moves_ > 0;
     if (std::exchange(gate->drains, drains) && !drains) wake();
     return !at_rest || drains;
 }

@@ -55,7 +55,7 @@ void LockService::stop_expecting(SessionId session) {
 }
 
 bool LockService::may_be_reclaimed(InodeId ino) const {
-    return !expected_.empty() && !planted_bug("metad.lock_taken_unrecorded") &&
+    return !expected_.empty() &&
            leader_.state.taken(ino).value_or(UINT64_MAX) <= expected_.rbegin()->first;
 }
 
@@ -163,8 +163,7 @@ void LockService::take_over(File& file, SessionId session, const wire::LocksT& s
     std::map<uint64_t, const wire::LockAsked*> fresh;
     for (const wire::LockAsked& one : said.asked) fresh[one.number()] = &one;
     std::erase_if(file.queue, [&](const Request& one) {
-        const bool unwanted = one.lock.session == session && fresh.erase(one.number) == 0;
-        return unwanted && !(one.is_offer() && planted_bug("metad.offer_stays"));
+        return one.lock.session == session && fresh.erase(one.number) == 0;
     });
     for (const auto& [number, one] : fresh) {
         file.queue.push_back(

@@ -3,8 +3,6 @@
 
 #include <algorithm>
 
-#include "common/base/planted_bug.h"
-
 namespace lumeofs::metad {
 
 LocksInForce::LocksInForce(const LockSet& held, const std::vector<Lock>& offers) : held_(held) {
@@ -18,7 +16,7 @@ LocksInForce::LocksInForce(const LockSet& held, const std::vector<Lock>& offers)
         }
     }
     for (const Lock& one : offers) {
-        const bool joins = !joined_.weakens(one) || planted_bug("metad.offer_weakens");
+        const bool joins = !joined_.weakens(one);
         (joins ? joined_ : reads_).set(one);
     }
 }

@@ -4,8 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/base/planted_bug.h"
-
 namespace lumeofs::metad {
 namespace {
 
@@ -65,7 +63,6 @@ bool OrphanKeeper::may_have_open(SessionId id, InodeId ino) const {
     const LiveSession* session =
         parked != dormant_.parked().end() ? &parked->second : clients_.sessions.find(id);
     if (session == nullptr) return false;
-    if (planted_bug("metad.unknown_holds_end")) return clients_.leases.has_open(id, ino);
     if (parked != dormant_.parked().end()) return !has_forfeited(*session);
     const bool has_declared = session->known && !session->outage.locks_unknown;
     return !has_declared || clients_.leases.has_open(id, ino);

@@ -21,8 +21,7 @@ constexpr size_t kLostMax = kMaxBodyBytes / 16;  // that an answer has room for
 void extend_recalls(Clients& clients, SessionId id, const wire::ObeyingT& op) {
     for (size_t i = 0; i < op.inodes.size(); ++i) {
         const NodeId node{i < op.unreachable.size() ? op.unreachable[i] : 0};
-        if (clients.chunkds.state_of(node) != wire::NodeState::online ||
-            planted_bug("metad.stall_extends_recall"))
+        if (clients.chunkds.state_of(node) != wire::NodeState::online)
             clients.leases.obeying(id, InodeId{op.inodes[i]}, clients.leader.loop.now());
     }
 }
@@ -373,7 +372,7 @@ std::vector<InodeId> SessionService::declare(LiveSession& session) {
         declared.insert(ino);
         leases.make_ordinary(id, ino);
         locks_.attached(session, open);
-        if (open.abandoned && !planted_bug("metad.abandoned_tail_stays")) lost.push_back(ino);
+        if (open.abandoned) lost.push_back(ino);
         if (mode == Lease::none) {
             leases.give_back(id, ino, now);
             continue;

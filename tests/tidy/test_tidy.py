@@ -263,18 +263,14 @@ class TidyTest(unittest.TestCase):
 
     def test_planted_bugs_are_tested(self) -> None:
         path, seeds = "chunkd/store/bug.cc", "tests/sim/planted.cc"
-        cmake, test = "tests/unit/CMakeLists.txt", "tests/unit/bug_test.cc"
-        licence = LICENCE.replace("//", "#")
+        test = "tests/unit/bug_test.cc"
         tree = {"tests/sim/README.md": "# tests/sim\n", "tests/unit/README.md": "# tests/unit\n"}
         for call in ('planted_bug("store.x")', 'planted_any(\n    "store.x")'):
             tree[path] = SOURCE + f"bool broken = {call};\n"
             for tested in ({seeds: SOURCE + 'Bug bugs[] = {\n    {"store.x", 0, 7, ""},\n};\n'},
-                           {cmake: licence + 'lumeo_planted(store\n    store.x CASE "a case*")\n'},
                            {test: SOURCE + 'void f() { set_planted_bug("store.x"); }\n'}):
                 self.silent({**tree, **tested})
             for untested in ({seeds: SOURCE + 'Bug bugs[] = {\n    {"store.x", 7, 0, ""},\n};\n'},
-                             {cmake: licence + "lumeo_planted(store store.xy)\n"},
-                             {cmake: licence + "# lumeo_planted(store store.x)\n"},
                              {test: SOURCE + 'void f() { set_planted_bug(0); }  // "store.x"\n'}):
                 self.fires({**tree, **untested}, path, 3, "no test catches the planted bug store.x")
 

@@ -53,8 +53,7 @@ OwnFacts LocalCopy::facts(SessionId session) const {
     own.self = host_.self();
     own.config = &config_;
     own.role = role_;
-    own.lease_valid = planted_bug("chunkd.serve_without_lease") ||
-                      (host_.outside().lease_valid() && !host_.is_adopting(chunk_));
+    own.lease_valid = host_.outside().lease_valid() && !host_.is_adopting(chunk_);
     own.session_fenced = host_.session_fenced(session);
     own.few_members = config_.members.size() < host_.min_write_replicas();
     return own;

@@ -38,7 +38,7 @@ Plan<WriteStep> plan_write(const OwnFacts& own, const WriteFacts& write) {
         write.lowest_outstanding > write.write_no) {
         return refuse(Errc::inval);
     }
-    if (own.session_fenced && !planted_bug("chunkd.ignore_fence")) return refuse(Errc::fenced);
+    if (own.session_fenced) return refuse(Errc::fenced);
     if (write.grant->epoch > own.config->epoch) return WriteStep::ask;
     if (write.grant->epoch < own.config->epoch) return refuse_old(own, *write.grant);
     if (!own.config->is_member(own.self)) return refuse(Errc::not_member, true);
@@ -59,12 +59,10 @@ Plan<WriteStep> plan_write(const OwnFacts& own, const WriteFacts& write) {
         return WriteStep::wait;
     }
     if (own.role != Role::serving) return refuse(Errc::not_member, true);
-    if (!planted_bug("chunkd.no_dedup")) {
-        // In this order: what is under way has been taken, too, and has no answer yet.
-        if (write.under_way) return WriteStep::join;
-        if (write.known_taken) return WriteStep::done_already;
-        if (write.write_no < write.known_lowest) return refuse(Errc::superseded);
-    }
+    // In this order: what is under way has been taken, too, and has no answer yet.
+    if (write.under_way) return WriteStep::join;
+    if (write.known_taken) return WriteStep::done_already;
+    if (write.write_no < write.known_lowest) return refuse(Errc::superseded);
     if (write.full_up) return refuse(Errc::busy);
     if (write.free_bytes < write.new_bytes) {
         if (planted_bug("client.first_nospc_counts")) return refuse(Errc::nospc);
@@ -75,7 +73,7 @@ Plan<WriteStep> plan_write(const OwnFacts& own, const WriteFacts& write) {
 
 Plan<ReadStep> plan_read(const OwnFacts& own, const ReadFacts& read) {
     if (!range_fits(read.range, kChunkSize)) return refuse(Errc::inval);
-    if (own.session_fenced && !planted_bug("chunkd.ignore_fence")) return refuse(Errc::fenced);
+    if (own.session_fenced) return refuse(Errc::fenced);
     if (read.grant->epoch > own.config->epoch) return ReadStep::ask;
     // An older epoch is served if only the membership changed since and we are still in it [38].
     if (read.grant->epoch < own.config->epoch && read.shrunk_since_grant) {
@@ -113,7 +111,7 @@ Plan<ReadStep> plan_read(const OwnFacts& own, const ReadFacts& read) {
     // and it answers with the bytes from before until it was [41 readers wait for a write]. Nor can
     // it tell a chunk that was never written from one that it lost.
     if (!read.has_chunk) return ReadStep::redirect;
-    if (read.undecided && !planted_bug("chunkd.read_undecided")) {
+    if (read.undecided) {
         return ReadStep::redirect;
     }
     return read.confirmed ? ReadStep::serve : ReadStep::wait;

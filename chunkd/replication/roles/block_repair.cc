@@ -2,7 +2,6 @@
 #include "chunkd/replication/roles/block_repair.h"
 
 #include "common/base/log.h"
-#include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 
 namespace lumeofs::replication {
@@ -197,7 +196,7 @@ void answer_repair(ReplicaHost& host,
     if (!undecided.is_ok()) return refuse(undecided.status());
     auto view = store::ReadView::newest;
     if (*undecided) {
-        if (copy.role() != Role::serving || planted_bug("chunkd.repair_waits_for_writes")) {
+        if (copy.role() != Role::serving) {
             return refuse(Status(Errc::busy, "the blocks are being written"));
         }
         reply.applied = to_wire_ptr(copy.commit_point());

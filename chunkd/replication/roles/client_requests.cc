@@ -221,11 +221,10 @@ void ClientRequests::forward(const std::shared_ptr<ClientWrite>& write) {
 // A clone may share the chunk of a snapshot. Its reads spread over all members, unless a writer
 // may have crashed: only the primary knows whether that left a write on some of them.
 bool ClientRequests::must_settle(const ClientRead& read) const {
-    if (planted_bug("chunkd.frozen_unsettled")) return read.settled && read.session;
     if (read.settled || read.grant.state != wire::ChunkState::sealed) return read.settled;
     if (!read.session || copy_.role() == Role::serving) return false;
     // A replica that lacks a crashed client's first write does not know that writer.
-    if (host_.fence_count() > 0 && !planted_bug("chunkd.only_known_writers_count")) {
+    if (host_.fence_count() > 0) {
         const auto lead = replica_.primaryship();
         if (!lead) return !replica_.confirmation().matches_primary();
         if (copy_.whole() && !replica_.is_given_up() && !lead->room().is_stuck()) return true;
@@ -243,9 +242,7 @@ ReadFacts ClientRequests::facts(const ClientRead& read) const {
     facts.shrunk_since_grant = shrunk_since(copy_.config(), read.grant.epoch);
     facts.settled = must_settle(read);
     if (const auto lead = replica_.primaryship())
-        facts.is_overdue =
-            lead->age() >= kRecoveryPatience &&
-            (lead->recovery().has_decided() || planted_bug("chunkd.frozen_unsettled"));
+        facts.is_overdue = lead->age() >= kRecoveryPatience && lead->recovery().has_decided();
     if (!copy_.has()) return facts;
     auto undecided = host_.store().undecided(copy_.chunk(), read.offset, read.length);
     facts.undecided = !undecided.is_ok() || *undecided;
@@ -293,8 +290,7 @@ void ClientRequests::handle(const std::shared_ptr<ClientRead>& read) {
         case ReadStep::settle: {
             const auto lead = replica_.primaryship();
             if (settling_.size() >= kWaitingMax) return answer(read->answer, Errc::busy);
-            if (lead->age() >= kRecoveryPatience && !planted_bug("chunkd.frozen_unsettled"))
-                lead->recovery().stop_waiting();
+            if (lead->age() >= kRecoveryPatience) lead->recovery().stop_waiting();
             // A copy-on-write asks: its writer gets ENOSPC instead of waiting.
             if (!read->session && lead->room().is_stuck()) return answer(read->answer, Errc::nospc);
             settling_.add(read->deadline, again(read));
@@ -317,7 +313,7 @@ void ClientRequests::handle(const std::shared_ptr<ClientRead>& read) {
 }
 
 store::ReadView ClientRequests::view() const {
-    const bool newest = copy_.role() != Role::serving || planted_bug("chunkd.read_undecided");
+    const bool newest = copy_.role() != Role::serving;
     return newest ? store::ReadView::newest : store::ReadView::committed;
 }
 

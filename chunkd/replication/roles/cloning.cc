@@ -7,7 +7,6 @@
 #include "chunkd/replication/roles/salvage.h"
 #include "common/base/checksum.h"
 #include "common/base/copy_bytes.h"
-#include "common/base/planted_bug.h"
 
 namespace lumeofs::replication {
 namespace {
@@ -60,7 +59,7 @@ void Cloning::step() {
         pieces_.pop_front();
         piece.data ? fetch(piece) : write(piece, {});
     }
-    const bool everywhere = window.all_committed() || planted_bug("chunkd.cloned_too_early");
+    const bool everywhere = window.all_committed();
     if (pieces_.empty() && asking_ == 0 && everywhere && host_.loop().now() >= retry_at_)
         tell_metad();
 }

@@ -345,11 +345,6 @@ void Following::on_copy(NodeId sender,
     blocks.reserved = message.reserved;
     for (size_t i = 0; i < count; ++i) blocks.hole.push_back(message.holes[i] != 0);
     WriteName as_of = from_wire(message.as_of.get());
-    if (planted_bug("chunkd.copy_over_newer")) {
-        host_.store().track_writes(copy_.chunk(), false);
-        host_.store().track_writes(copy_.chunk(), true);
-        as_of = std::max(as_of, copy_.applied());
-    }
     status = host_.store().rewrite_blocks(
         copy_.chunk(),
         blocks,

@@ -192,9 +192,7 @@ void Primaryship::accept(const std::shared_ptr<ClientWrite>& write) {
 
 Status Primaryship::submit(NamedWrite write, std::vector<uint32_t>* bad_blocks) {
     LFS_ASSERT(!over_ && epoch_ == copy_.config().epoch);  // I8
-    const Incarnation incarnation =
-        planted_bug("chunkd.sequence_reused") ? Incarnation{1} : host_.incarnation();
-    write.name = {epoch_, incarnation, copy_.applied().sequence + 1};
+    write.name = {epoch_, host_.incarnation(), copy_.applied().sequence + 1};
     store::WriteRecord record;
     record.kind =
         write.kind == wire::WriteKind::data ? store::RecordKind::data : store::RecordKind::zero;

@@ -5,7 +5,6 @@
 
 #include "common/base/assert.h"
 #include "common/base/log.h"
-#include "common/base/planted_bug.h"
 
 namespace lumeofs::store {
 namespace {
@@ -141,7 +140,6 @@ std::vector<ChunkId> ChunkTable::relatives(ChunkId id, const Lineage& lineage, u
     constexpr int kCompletePerSide = 2, kVisitedPerSide = 12;
     const ChunkId family = lineage.family ? lineage.family : id;
     std::vector<ChunkId> found;
-    if (planted_bug("store.relatives_unshared")) return found;
     const auto walk = [&](auto at, auto last, ChunkId key, uint64_t branch) {
         for (int complete = 0, visited = 0;
              at != last && complete < kCompletePerSide && visited < kVisitedPerSide;

@@ -3,14 +3,12 @@
 
 #include <algorithm>
 
-#include "common/base/planted_bug.h"
-
 namespace lumeofs::store {
 
 bool is_shareable(const Chunk& owner, uint32_t chunk_unit, const Home& home) {
     const uint32_t unit = owner.unit_of(chunk_unit);
     return unit != kNoUnit && home.can_share(unit) && !owner.has_image_in(chunk_unit) &&
-           (!owner.carried.contains(chunk_unit) || planted_bug("store.carried_is_shared"));
+           !owner.carried.contains(chunk_unit);
 }
 
 bool has_sums(const Chunk& owner, uint32_t chunk_unit, const uint64_t* sums, bool salted) {

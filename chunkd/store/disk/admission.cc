@@ -253,8 +253,7 @@ Status Admission::add_from(const Chunk* origin,
     for (uint32_t i = 0; same && i < sums.size(); ++i)
         same = sums[i] ==
                (salted ? stored_sum(own.plain[i], origin->salt(), first + i) : own.plain[i]);
-    if (!read || (!same && !planted_bug("store.origin_unchecked")))
-        return Status(Errc::nodata, "the origin does not have these blocks here");
+    if (!read || !same) return Status(Errc::nodata, "the origin does not have these blocks here");
     return add_blocks(first, data, own.plain.data());
 }
 

@@ -5,7 +5,6 @@
 
 #include "common/base/assert.h"
 #include "common/base/checksum.h"
-#include "common/base/planted_bug.h"
 
 namespace lumeofs::store {
 namespace {
@@ -218,7 +217,7 @@ Status Checkpoint::carry_trash() {
 Status Checkpoint::finish() {
     const uint64_t upto = from_.number - 1;
     LFS_TRY(carry_trash());
-    if (!planted_bug("store.index_before_home")) LFS_TRY(home_.sync_all());  // [15]
+    LFS_TRY(home_.sync_all());  // [15]
     LFS_TRY(keep_undo_images(upto));
     LFS_TRY(index_.write(from_, wal_.last_synced()));
     // From here on the index in force names nothing older than this moment.

@@ -389,9 +389,6 @@ Status Disk::submit(Admission& change, Done done) {
     for (uint32_t unit : chunk.apply(record, change.versions(batch), false)) {
         home_.free_to_limbo(unit, chunk.meta.chunk, undecided ? name : WriteName{});
     }
-    if (planted_bug("store.reuse_space_at_once")) {
-        home_.release_limbo([](const Home::Freed&) { return false; });
-    }
     chunks_.mark_dirty(chunk);
     for (const Run& run : record.runs) {
         bad_blocks_.written(chunk.meta.chunk, run.first, run.count);

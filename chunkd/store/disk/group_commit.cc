@@ -46,7 +46,7 @@ uint64_t GroupCommit::gathered_bytes() const {
 }
 
 uint64_t GroupCommit::durable_batch() {
-    const bool is_idle = !queue_.is_writing() || planted_bug("store.queued_counts_as_synced");
+    const bool is_idle = !queue_.is_writing();
     if (is_idle && health_.ok()) durable_ = wal_.last_synced();
     return durable_;
 }
@@ -135,7 +135,7 @@ Status GroupCommit::write() {
         record.change.commit_point = chunk->meta.commit_point;
         append(record);
     }
-    if (!planted_bug("store.unwritten_space_unsynced")) LFS_TRY(home_.sync_direct());  // [16]
+    LFS_TRY(home_.sync_direct());  // [16]
     for (const Batch& batch : batches_) {
         LFS_ASSERT(batch.number == wal_.head().number);
         LFS_ASSIGN(WalPlace first_image,
@@ -168,7 +168,6 @@ void GroupCommit::note_places(const Batch& batch, WalPlace first_image) {
 // 4 replay finds that the direct data does not match and takes an acknowledged batch for a torn
 // one.)
 Status GroupCommit::vouch_for_log() {
-    if (planted_bug("store.log_not_vouched_for")) return ok_status();  // [43]
     // Checkpoints that find no space again and again must not use the log up.
     if (vouched_before_ == wal_.head().number) return ok_status();
     LFS_TRY(wal_.append({}, 0, {}));

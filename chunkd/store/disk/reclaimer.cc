@@ -2,7 +2,6 @@
 #include "chunkd/store/disk/reclaimer.h"
 
 #include "chunkd/store/disk/trash_delay.h"
-#include "common/base/planted_bug.h"
 
 namespace lumeofs::store {
 namespace {
@@ -37,7 +36,7 @@ void Reclaimer::count_deleted() {
         const auto next = disk_.chunks.trash().upper_bound(counted_);
         if (next == disk_.chunks.trash().end()) return;
         const ChunkKey key = next->first;
-        if (!disk_.home.any_shared() || planted_bug("store.shared_is_garbage")) {
+        if (!disk_.home.any_shared()) {
             disk_.home.mark_unshared_deleted(next->second.summary().used_units);
         } else {
             counting_ = !load_tables(key, retry);
@@ -143,8 +142,7 @@ bool Reclaimer::prepare(uint64_t bytes, const Task& retry) {
     const uint64_t needed = std::min(bytes, kChunkSize) / kUnitBytes + 4;
     if (home.free_units() >= needed || home.reclaimable_units() == 0) return true;
     const uint64_t ready = home.free_units() + disk_.space.growing_room() / kUnitBytes;
-    if (ready >= needed || disk_.checkpoints.lacks_space() || disk_.loop.now() < failing_until_ ||
-        planted_bug("store.write_does_not_reclaim"))
+    if (ready >= needed || disk_.checkpoints.lacks_space() || disk_.loop.now() < failing_until_)
         return true;
     waiting_.push_back(disk_.files.keep_fetched(retry));
     if (ready + home.new_limbo_units() < needed && home.garbage_units() > 0 && !is_purging())

@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "common/base/log.h"
-#include "common/base/planted_bug.h"
 #include "common/env/shortage.h"
 
 namespace lumeofs::store {
@@ -53,7 +52,7 @@ void Space::sample() {
 
 DiskSpace Space::file_system() {
     if (!answer_ || loop_.now() - answered_at_ >= kAnswerAge || taken() != taken_) sample();
-    if (!answer_ || (silent_since_ && planted_bug("store.no_answer_is_no_room"))) return {};
+    if (!answer_) return {};
     DiskSpace space = *answer_;
     space.free_bytes += taken_;
     space.free_bytes -= std::min(space.free_bytes, taken());

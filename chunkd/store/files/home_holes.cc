@@ -5,7 +5,6 @@
 
 #include "chunkd/store/files/home.h"
 #include "common/base/assert.h"
-#include "common/base/planted_bug.h"
 
 namespace lumeofs::store {
 
@@ -29,7 +28,6 @@ void Home::set_holes(Words words, bool hole) {
 }
 
 Status Home::settle_holes() {
-    if (planted_bug("store.holes_forgotten")) return ok_status();
     LFS_ASSIGN(const bool has_punched, fs_.exists(holes_marker()));
     for (size_t index = 0; index < files_.size(); ++index)
         LFS_TRY(settle_holes(index, has_punched));

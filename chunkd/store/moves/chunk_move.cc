@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "chunkd/store/disk/sharing.h"
-#include "common/base/planted_bug.h"
 
 namespace lumeofs::store {
 namespace {
@@ -157,7 +156,7 @@ void ChunkMove::hold_changes() {
     if (parts_.to->load().stalled || parts_.from->load().stalled)
         return abort(Status(Errc::busy, "a disk does not respond"));
     if (++holds_ > kHoldsMax) return abort(Status(Errc::busy, "it changes faster than it moves"));
-    if (!planted_bug("store.move_holds_nothing")) parts_.gate.hold_changes(id_);
+    parts_.gate.hold_changes(id_);
     hold_timer_.start(kHoldTime, [this] {
         parts_.gate.release_changes(id_);
         hold_timer_.start(kReleaseTime, [this] { hold_changes(); });
@@ -295,8 +294,7 @@ Status ChunkMove::hand_over(Chunk& source) {
         source, bad_, running_.guard([this](const Status& status) { handed_over(status); })));
     parts_.moved.note(*parts_.from, {0, id_});
     parts_.from->chunks().set_hidden(id_, true);
-    if (!planted_bug("store.move_acknowledges_early")) parts_.gate.defer_acknowledgements(id_);
-    if (planted_bug("store.move_discards_early")) parts_.from->discard(id_, [] {});
+    parts_.gate.defer_acknowledgements(id_);
     parts_.gate.release_changes(id_);
     hold_timer_.stop();
     return ok_status();

@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "common/base/log.h"
-#include "common/base/planted_bug.h"
 #include "common/wire/write_name.h"
 #include "metad/chunks/configs/member_room.h"
 #include "metad/chunks/configs/unreachable_primary.h"
@@ -151,7 +150,6 @@ ConfigService::Wait ConfigService::wait_for(const std::vector<ChunkRow>& rows, G
 }
 
 bool ConfigService::in_force(const ChunkRow& row) const {
-    if (planted_bug("metad.removed_is_not_told")) return true;
     // Applied together with others, and whom it removes is not noted yet.
     const auto change = unseen_.lower_bound({row.id, Epoch{}});
     if (change != unseen_.end() && change->first == row.id && change->second < row.epoch) {
@@ -188,7 +186,7 @@ void ConfigService::acknowledged(NodeId id, const std::vector<uint64_t>& removal
         auto it = node->removals.find(ChunkId{removals[i]});
         if (it == node->removals.end()) continue;
         const bool late = it->second.epoch.value > removals[i + 1];
-        if (late && !planted_bug("metad.late_word_counts")) continue;
+        if (late) continue;
         write_off_when_surplus(it->first);
         node->removals.erase(it);
     }
@@ -427,7 +425,7 @@ std::vector<NodeId> ConfigService::survivors(const ChunkRow& row,
 bool ConfigService::is_cut_off(NodeId primary,
                                const std::vector<NodeId>& failed,
                                const wire::MemberFailureT& failure) const {
-    if (!is_of_connection(failure.errc) || planted_bug("metad.cut_off_keeps_chunks")) return false;
+    if (!is_of_connection(failure.errc)) return false;
     const Nanos now = leader_.loop.now();
     const size_t failing = chunkds_.complaints.about(primary, now);
     return std::all_of(failed.begin(), failed.end(), [&](NodeId node) {

@@ -3,8 +3,6 @@
 
 #include <algorithm>
 
-#include "common/base/planted_bug.h"
-
 namespace lumeofs::metad {
 
 bool has_space_for_family(uint64_t free_bytes, uint64_t total_bytes) {
@@ -13,7 +11,6 @@ bool has_space_for_family(uint64_t free_bytes, uint64_t total_bytes) {
 
 // The draw among equally good nodes is weighted by their free space.
 std::vector<Candidate> favor(const std::set<NodeId>& nodes, std::vector<Candidate> candidates) {
-    if (planted_bug("metad.family_scatters")) return candidates;
     for (Candidate& one : candidates) {
         if (nodes.contains(one.node) && has_space_for_family(one.free_bytes, one.total_bytes))
             one.free_bytes = kFavoredBytes;
@@ -45,7 +42,7 @@ std::vector<ChunkRow> newest_in_family(LeaderCore& leader, const ChunkRow& row) 
 }
 
 bool have_same_holders(const ChunkRow& one, const ChunkRow& other) {
-    if (one.is_coded() != other.is_coded() || planted_bug("metad.family_scatters")) return false;
+    if (one.is_coded() != other.is_coded()) return false;
     return one.is_coded() ? one.holders() == other.holders()
                           : std::ranges::is_permutation(one.members, other.members);
 }

@@ -4,8 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/base/planted_bug.h"
-
 namespace lumeofs::metad {
 
 void JoinCommits::report(const wire::JoinDoneT& join, Done done) {
@@ -45,8 +43,7 @@ void JoinCommits::flush() {
 bool JoinCommits::is_current(const wire::JoinDoneT& join, const ChunkRow& row) const {
     const bool is_same_filling =
         row.epoch.value == join.epoch && configs_.is_running(NodeId{join.node}, join.incarnation);
-    return (is_same_filling || planted_bug("metad.any_filling_counts")) &&
-           row.joiner.value == join.joiner && row.members[0].value == join.node;
+    return is_same_filling && row.joiner.value == join.joiner && row.members[0].value == join.node;
 }
 
 wire::ConfigChangeT JoinCommits::accept(const wire::JoinDoneT& join, const ChunkRow& row) {

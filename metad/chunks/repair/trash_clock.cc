@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/chunks/repair/trash_clock.h"
 
-#include "common/base/planted_bug.h"
 #include "metad/namespace/apply/command_time.h"
 #include "metad/namespace/records/upkeep.h"
 
@@ -25,8 +24,7 @@ Nanos TrashClock::start_of_oldest(Nanos cluster) const {
 
 Nanos TrashClock::now() const {
     if (!leader_.format().has(Feature::clock_corrections)) return now_;
-    return planted_bug("metad.trash_follows_clock") ? leader_.cluster_time()
-                                                    : leader_.retention_time();
+    return leader_.retention_time();
 }
 
 void TrashClock::tick() {
@@ -48,8 +46,7 @@ void TrashClock::catch_up() {
     ticked_at_ += elapsed;
     now_ += elapsed + elapsed / 16;
     if (cluster - now_ > kTimeStepFollowed) now_ = std::max(now_, start_of_oldest(cluster));
-    const bool lags =
-        cluster - now_ > kTimeStepFollowed && !planted_bug("metad.trash_follows_clock");
+    const bool lags = cluster - now_ > kTimeStepFollowed;
     if (!lags) now_ = cluster;
 
     const auto saved = record::TrashTime::load(leader_.records());

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/chunks/state/cluster_space.h"
 
-#include "common/base/planted_bug.h"
 #include "metad/chunks/state/shared_disks.h"
 #include "metad/placement/capacity.h"
 
@@ -143,7 +142,6 @@ bool doubts_report(Chunkds& chunkds, ChunkId chunk, const std::vector<uint64_t>&
 }
 
 bool request_space(Chunkds& chunkds) {
-    if (planted_bug("metad.nospc_before_trash")) return false;
     if (awaits_freed_space(chunkds)) return true;
     chunkds.pressure.requested = chunkds.leader.state.in_trash().bytes > 0;
     return chunkds.pressure.requested;

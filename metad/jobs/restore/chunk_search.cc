@@ -269,7 +269,6 @@ void ChunkSearch::choose_source_of(const ChunkRow& row,
 }
 
 void ChunkSearch::choose_successors() {
-    if (planted_bug("restore.ignores_successors")) successors_.clear();
     for (uint32_t rows = 0; rows < kSearchRowsPerTask && !successors_.empty();) {
         const InodeId ino = successors_.begin()->first.ino;
         std::vector<Link> of_file;

@@ -5,7 +5,6 @@
 #include <sys/stat.h>
 
 #include "common/base/inode_flags.h"
-#include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
 
 namespace lumeofs::metad {
@@ -45,7 +44,6 @@ bool RollbackPlan::is_in_tree(InodeId ino) const {
 bool RollbackPlan::is_untouched(InodeId ino) const {
     const auto now = live.attr(ino);
     if (!now) return false;
-    if (planted_bug("metad.rollback_overwrites")) return true;
     if (const auto own = versions_.find(ino); own != versions_.end())
         return own->second == now->version;
     const auto before = saved.attr(ino);

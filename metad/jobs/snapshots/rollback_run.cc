@@ -6,7 +6,6 @@
 #include <set>
 
 #include "common/base/lifetime.h"
-#include "common/base/planted_bug.h"
 #include "metad/jobs/base/paths.h"
 
 namespace lumeofs::metad {
@@ -44,7 +43,6 @@ void RollbackRun::later(Nanos delay, Task task) {
 
 void RollbackRun::stop(const Status& why) {
     if (stopped_.is_ok()) stopped_ = why;
-    if (planted_bug("metad.rollback_stops_at_once")) later(0, [this] { end(stopped_); });
 }
 
 void RollbackRun::end(const Status& status) {
@@ -59,15 +57,13 @@ std::string RollbackRun::path_of(const RollbackEntry& entry) const {
 // Runs only while no job does.
 void RollbackRun::advance() {
     const bool has_snapshots = plan_.target.attr(top_) && plan_.saved.attr(top_);
-    if (!has_snapshots && !planted_bug("metad.rollback_misses_deletion"))
-        return end(Status(Errc::noent, "a snapshot that it needs was deleted"));
+    if (!has_snapshots) return end(Status(Errc::noent, "a snapshot that it needs was deleted"));
     if (!stopped_.is_ok()) return end(stopped_);
     if (stack_.empty()) {
         if (pass_ == Pass::sweep) return end({});
         pass_ = static_cast<Pass>(static_cast<int>(pass_) + 1);
         stack_.push_back({.live = top_, .past = top_});
     }
-    if (pass_ == Pass::prune && planted_bug("metad.rollback_never_prunes")) pass_ = Pass::restore;
     if (Frame& frame = stack_.back(); frame.entries.empty() && !frame.at_end) {
         const auto touch = [&] {
             Frame copy = frame;
@@ -182,7 +178,6 @@ void RollbackRun::step(const JobPtr& job) {
         },
         [weak, job, next] {
             const auto self = weak.lock();
-            if (planted_bug("metad.rollback_checks_once")) return Status();
             return self && self->ended_ ? self->plan_.check(job->entry, *next)
                                         : Status(Errc::canceled);
         });

@@ -6,7 +6,6 @@
 #include <set>
 
 #include "common/base/acl.h"
-#include "common/base/planted_bug.h"
 #include "common/wire/views.h"
 #include "metad/namespace/records/tree_job.h"
 
@@ -120,7 +119,6 @@ Status TreeWalk::add_page(const Page& page) {
     for (const Entry& entry : page.entries) add_entry(key, entry);
     if (page.at_end) release(key);
     if (pass_ == Pass::find_links && unread_.empty()) {
-        if (planted_bug("metad.job_forgets_links")) copies_.clear();
         pass_ = Pass::copy;
         enter_top();
     }

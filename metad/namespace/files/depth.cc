@@ -5,8 +5,6 @@
 
 #include <vector>
 
-#include "common/base/planted_bug.h"
-
 namespace lumeofs::metad {
 namespace {
 
@@ -64,8 +62,7 @@ Errc check_depth_of_new(Tables& t, InodeId parent) {
 }
 
 Errc check_depth_of_move(Tables& t, const InodeRow& moved, InodeId new_parent) {
-    if (!moved.is_dir() || moved.parent == new_parent || !t.format().has(Feature::depth_limit) ||
-        planted_bug("ns.rename_depth_unchecked"))
+    if (!moved.is_dir() || moved.parent == new_parent || !t.format().has(Feature::depth_limit))
         return Errc::ok;
     const uint64_t parent_depth = depth_of(t, new_parent);
     if (parent_depth <= depth_of(t, moved.parent)) return Errc::ok;

@@ -21,7 +21,6 @@ std::vector<ShrinkMark> marks_before(const ChunkRow& chunk, uint64_t offset) {
     for (const ShrinkMark& mark : chunk.marks) {
         if (mark.truncate_to < offset) kept.push_back(mark);
     }
-    if (planted_bug("ns.single_mark")) kept.clear();
     return kept;
 }
 
@@ -196,7 +195,6 @@ Errc can_cut_tail(Tables& t, const InodeRow& row) {
 
 void cut_tail(OpContext& ctx, InodeRow& row) {
     ctx.t.growers.remove(row.ino);
-    if (planted_bug("ns.tail_not_cut")) return;
     cut_data(ctx, row, row.is_inline ? 0 : row.size);
     // A size commit that is still on its way must not bring the tail back [17 late size commit].
     ++row.truncate_generation;
@@ -211,9 +209,7 @@ bool tail_uncut(Tables& t, InodeId ino) {
 
 void count_data_change(Tables& t, InodeRow& row) {
     row.flags &= ~(InodeFlags::kRecoveryCopy | InodeFlags::kLostData);
-    if (row.is_regular() && t.format().has(Feature::data_versions) &&
-        !planted_bug("ns.changes_uncounted"))
-        ++row.data_version;
+    if (row.is_regular() && t.format().has(Feature::data_versions)) ++row.data_version;
 }
 
 void cut_behind_end(OpContext& ctx, const ChunkRow& chunk) {

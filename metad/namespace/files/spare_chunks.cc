@@ -4,7 +4,6 @@
 #include <sys/stat.h>
 
 #include "common/base/name_rules.h"
-#include "common/base/planted_bug.h"
 #include "metad/namespace/files/file_data.h"
 
 namespace lumeofs::metad {
@@ -34,8 +33,7 @@ std::optional<ChunkRow> take_spare(OpContext& ctx, ChunkId id, const InodeRow& f
         holder->mode != S_IFREG)
         return std::nullopt;
     const std::optional<GrowerRow> grower = t.growers.load(holder->ino);
-    if (!grower || (grower->session != ctx.session && !planted_bug("ns.spare_of_another")))
-        return std::nullopt;
+    if (!grower || grower->session != ctx.session) return std::nullopt;
     const std::optional<MapRow> map = live_map(t, *holder, before->index);
     if (!map || map->chunk != id || map->blocks != 0 || !is_writable(t, *map, *before))
         return std::nullopt;

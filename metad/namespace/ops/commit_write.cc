@@ -19,7 +19,6 @@ namespace {
 Errc check(const wire::CommitWriteT& op, const InodeRow& row, const GrowerRow* mine) {
     if (op.size > kFileSizeLimit) return Errc::fbig;
     if (Errc e = check_gathered(op.attrs.get()); e != Errc::ok) return e;
-    if (planted_bug("ns.late_size_commit")) return Errc::ok;
     if (op.truncate_generation < row.truncate_generation) return Errc::conflict;
     const bool moving = mine != nullptr && mine->moving_out;
     if (row.is_inline && op.moved_out && !moving) return Errc::conflict;

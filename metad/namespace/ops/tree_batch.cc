@@ -11,7 +11,6 @@
 #include <algorithm>
 #include <map>
 
-#include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
 #include "metad/namespace/apply/replies.h"
 #include "metad/namespace/changes/changes.h"
@@ -90,7 +89,6 @@ bool TreeSteps::is_tree_in_place() {
 }
 
 Errc TreeSteps::check_way_to(InodeId dir) {
-    if (planted_bug("ns.job_leaves_tree")) return Errc::ok;
     std::vector<std::pair<InodeId, bool>> way;  // upwards; whether the user may search each
     Errc verdict = Errc::stale;
     while (true) {

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "common/base/log.h"
-#include "common/base/planted_bug.h"
 
 namespace lumeofs::metad {
 
@@ -17,7 +16,7 @@ void Tables::complain(std::string sentence) {
 
 void Tables::restore(const Memory& earlier) {
     state = earlier.state;
-    if (!planted_bug("ns.rollback_keeps_sums")) tree.restore(earlier.tree);
+    tree.restore(earlier.tree);
     sessions.restore(earlier.slots);
     late.set_exist(earlier.has_late_tables);
     change_log.restore(earlier.change_log);

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/sessions/state/session_registry.h"
 
-#include "common/base/planted_bug.h"
 #include "metad/sessions/state/lease_table.h"
 
 namespace lumeofs::metad {
@@ -9,7 +8,6 @@ namespace lumeofs::metad {
 LiveSession& SessionRegistry::enroll(SessionId id) {
     LiveSession& session = sessions_[id];
     if (!session.id) session.grants = first_number(term_);
-    if (planted_bug("metad.grants_begin_anew")) session.grants %= uint64_t{1} << 40;
     session.id = id;
     session.last_renewed = loop_.now();
     return session;

@@ -4,7 +4,6 @@
 #include <doctest/doctest.h>
 
 #include "client/rpc/chunk_client.h"
-#include "common/base/planted_bug.h"
 #include "tests/unit/client/fixture.h"
 
 namespace lumeofs::client_test {
@@ -219,19 +218,6 @@ TEST_CASE("a change waits until the kernel of another mount has obeyed, also und
     CHECK(made->has_value());
 }
 
-// With the named bug planted (none: nullptr), do two clients see a state from before? Each scenario
-// is right without it: the tests below would be worth nothing if they could not fail.
-struct Planted {
-#if LUMEO_PLANTED_BUGS
-    explicit Planted(const char* name) { set_planted_bug(name); }
-    ~Planted() { set_planted_bug(nullptr); }
-    static constexpr bool kBuilt = true;
-#else
-    explicit Planted(const char*) {}
-    static constexpr bool kBuilt = false;
-#endif
-};
-
 // A file "f" that `two` has written and closed.
 struct Written {
     Cluster cluster;
@@ -249,8 +235,7 @@ private:
     }
 };
 
-bool grant_overtaken_by_recall_is_stale(const char* bug) {
-    Planted planted(bug);
+bool grant_overtaken_by_recall_is_stale() {
     Written written;
     auto& [cluster, one, two, made] = written;
     cluster.run_for(kSecond / 10);
@@ -286,8 +271,7 @@ bool grant_of_a_create_after_a_release_is_stale() {
     return one.read((*slow)->value().handle, 0, 100).value() != pattern(2, 100);
 }
 
-bool grant_kept_after_the_lease_is_stale(const char* bug) {
-    Planted planted(bug);
+bool grant_kept_after_the_lease_is_stale() {
     Cluster cluster;
     TestClient one(cluster, 1), two(cluster, 2);
     one.start();
@@ -300,8 +284,7 @@ bool grant_kept_after_the_lease_is_stale(const char* bug) {
     return one.read(a->handle, 10'000, 5'000).value() != pattern(2, 5'000);
 }
 
-uint64_t overlaps_under_way(const char* bug) {
-    Planted planted(bug);
+uint64_t overlaps_under_way() {
     Cluster cluster;
     cluster.traffic.chunk.delay_max_us = 50'000;
     TestClient client(cluster);
@@ -318,14 +301,10 @@ uint64_t overlaps_under_way(const char* bug) {
 
 TEST_CASE(
     "a grant that its recall overtook is void; nothing outlives a lease; writes never overlap") {
-    CHECK_FALSE(grant_overtaken_by_recall_is_stale(nullptr));
+    CHECK_FALSE(grant_overtaken_by_recall_is_stale());
     CHECK_FALSE(grant_of_a_create_after_a_release_is_stale());
-    CHECK_FALSE(grant_kept_after_the_lease_is_stale(nullptr));
-    CHECK(overlaps_under_way(nullptr) == 0);
-    if (!Planted::kBuilt) return;
-    CHECK(grant_overtaken_by_recall_is_stale("client.grant_after_recall"));
-    CHECK(grant_kept_after_the_lease_is_stale("client.keep_grant_after_lease"));
-    CHECK(overlaps_under_way("client.overlapping_writes") > 0);
+    CHECK_FALSE(grant_kept_after_the_lease_is_stale());
+    CHECK(overlaps_under_way() == 0);
 }
 
 TEST_CASE("an ended session fails what was dirty, once, and old handles for ever") {

@@ -8,7 +8,6 @@
 #include <cstdlib>
 
 #include "client/inode/write_buffer.h"
-#include "common/base/planted_bug.h"
 #include "tests/unit/client/fixture.h"
 #include "tests/unit/tier.h"
 

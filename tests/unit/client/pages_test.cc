@@ -3,7 +3,6 @@
 #include <cstdlib>
 
 #include "client/mount.h"
-#include "common/base/planted_bug.h"
 #include "tests/unit/client/fixture.h"
 
 namespace lumeofs::client_test {
@@ -17,9 +16,6 @@ ClientOptions impatient() {
 
 struct Mapped {
     Mapped() {
-#if LUMEO_PLANTED_BUGS
-        set_planted_bug(std::getenv("LUMEO_BUG"));
-#endif
         a.start();
         b.start();
         ino = a.written("f", pattern(1, 1 << 20));

@@ -12,7 +12,6 @@
 #include "client/drain.h"
 #include "client/mount.h"
 #include "client/state_transfer.h"
-#include "common/base/planted_bug.h"
 #include "tests/unit/client/namer.h"
 
 namespace lumeofs::client_test {
@@ -23,9 +22,6 @@ inline const Bytes kOneByte{1};
 struct Succession {
     explicit Succession(uint64_t seed = 1, size_t metads = 1, ClientOptions how = deferring(true))
         : options(std::move(how)), cluster(seed, metads) {
-#if LUMEO_PLANTED_BUGS
-        set_planted_bug(std::getenv("LUMEO_BUG"));  // see tests/sim/PLANTED.md
-#endif
         options.is_dying = [](int32_t pid) { return is_unidentified(pid); };
         mount = new_client();
         mount->start();

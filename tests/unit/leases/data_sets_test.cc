@@ -3,7 +3,6 @@
 #include <cstdlib>
 
 #include "client/state_transfer.h"
-#include "common/base/planted_bug.h"
 #include "metad/service/leader.h"
 #include "metad/service/metad_service.h"
 #include "tests/support/world/cluster.h"
@@ -23,9 +22,6 @@ struct SmallFiles {
 
     explicit SmallFiles(uint64_t budget = uint64_t{64} << 20)
         : reader(cluster, 2, with_budget(budget)), dir(writer.mkdir(kRootInode, "set")->ino) {
-#if LUMEO_PLANTED_BUGS
-        set_planted_bug(std::getenv("LUMEO_BUG"));
-#endif
         const auto sweep = [this](InodeId, const auto&, const Task& done) {
             reader.loop.post(done);
         };

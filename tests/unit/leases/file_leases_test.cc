@@ -2,7 +2,6 @@
 // File leases between clients: shared, cached and partial ones (F1 to F6).
 #include <cstdlib>
 
-#include "common/base/planted_bug.h"
 #include "metad/service/leader.h"
 #include "metad/service/metad_service.h"
 #include "tests/support/world/cluster.h"
@@ -15,9 +14,6 @@ constexpr uint32_t kAppending = 1 | OpenMode::kAppend;
 
 struct Hosts {
     explicit Hosts(size_t metads = 1) : cluster(1, metads) {
-#if LUMEO_PLANTED_BUGS
-        set_planted_bug(std::getenv("LUMEO_BUG"));
-#endif
         for (TestClient* one : {&a, &b, &c}) one->start();
         ino = a.written("f", pattern(1, 100));
         cluster.run_for(kSecond);

@@ -2,7 +2,6 @@
 // Leases while `config set` changes election_timeout, which their lengths follow.
 #include <cstdlib>
 
-#include "common/base/planted_bug.h"
 #include "metad/server.h"
 #include "metad/service/metad_service.h"
 #include "tests/support/world/cluster.h"
@@ -10,13 +9,6 @@
 
 namespace lumeofs::client_test {
 namespace {
-
-#if LUMEO_PLANTED_BUGS
-const bool kBugChosen = [] {
-    set_planted_bug(std::getenv("LUMEO_BUG"));
-    return true;
-}();
-#endif
 
 struct SlowElections {
     SlowElections() {

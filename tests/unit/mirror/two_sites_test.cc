@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Two simulated clusters, the real mirror, and a line that breaks. Numbers are written in turn into
 // two files, with a rename in between. The troubles aim at the moment in which a cut is applied.
-#include "common/base/planted_bug.h"
 #include "metad/namespace/records/write_fence.h"
 #include "metad/server.h"
 #include "mirror/rounds.h"
@@ -247,19 +246,5 @@ TEST_CASE("two sites: the follower shows one moment, and a planned change loses 
         CHECK(seen[what] > 0);
     }
 }
-
-#if LUMEO_PLANTED_BUGS
-static void run_with_planted(const char* bug) {
-    const std::shared_ptr<void> until_the_end(nullptr, [](void*) { set_planted_bug(nullptr); });
-    set_planted_bug(bug);
-    for (uint64_t seed = 1; seed <= 20; ++seed) Sites(seed).run(90 * kSecond);
-}
-TEST_CASE("two sites: readers that do not wait are caught" * doctest::should_fail()) {
-    run_with_planted("metad.half_a_cut_is_shown");
-}
-TEST_CASE("two sites: leases that are not recalled are caught" * doctest::should_fail()) {
-    run_with_planted("metad.cut_recalls_nothing");
-}
-#endif
 
 }  // namespace lumeofs::client_test

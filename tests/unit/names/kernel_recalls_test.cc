@@ -3,7 +3,6 @@
 #include <cstdlib>
 
 #include "client/names/kernel_view.h"
-#include "common/base/planted_bug.h"
 #include "tests/unit/client/namer.h"
 
 namespace lumeofs::client_test {
@@ -65,9 +64,6 @@ TEST_CASE_FIXTURE(TwoKernels, "two kernels that lock one directory do not wait f
 }
 
 TEST_CASE_FIXTURE(TwoKernels, "names that a kernel has cached are recalled after a reconnection") {
-#if LUMEO_PLANTED_BUGS
-    set_planted_bug(std::getenv("LUMEO_BUG"));  // see tests/sim/PLANTED.md
-#endif
     const InodeId dir = two.mkdir(kRootInode, "d")->ino;
     REQUIRE(two.mkdir(dir, "old").is_ok());
     cluster.run_for(10 * kSecond);

@@ -3,7 +3,6 @@
 #include <sys/stat.h>
 #include <cstdlib>
 
-#include "common/base/planted_bug.h"
 #include "common/wire/bounds.h"
 #include "common/wire/footprint.h"
 #include "tests/unit/client/namer.h"
@@ -13,9 +12,6 @@ namespace {
 
 struct TwoClients {
     TwoClients() {
-#if LUMEO_PLANTED_BUGS
-        set_planted_bug(std::getenv("LUMEO_BUG"));  // see tests/sim/PLANTED.md
-#endif
         top = writer.mkdir(kRootInode, "top")->ino;
         dir = writer.mkdir(top, "d")->ino;
         REQUIRE(writer.sync_all().is_ok());

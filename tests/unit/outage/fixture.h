@@ -5,7 +5,6 @@
 #include <sys/stat.h>
 #include <cstdlib>
 
-#include "common/base/planted_bug.h"
 #include "tests/support/world/cluster.h"
 #include "tests/unit/client/namer.h"
 
@@ -17,9 +16,6 @@ inline Bytes data_of_size(uint64_t size) { return pattern(size, size); }
 
 struct Outage {
     Outage() {
-#if LUMEO_PLANTED_BUGS
-        set_planted_bug(std::getenv("LUMEO_BUG"));  // see tests/sim/PLANTED.md
-#endif
         away.caller.uid = away.caller.gid = 1000;
         away.caller.pid = kHolder;
         dir = away.mkdir(kRootInode, "d")->ino;

@@ -1,20 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Hung disks, hosts that keep stalling, and the choice of a replica.
 #include "chunkd/replication/driver.h"
-#include "common/base/planted_bug.h"
 #include "common/base/words.h"
 #include "metad/namespace/state_machine.h"
 #include "tests/unit/overload/streams.h"
 
 namespace lumeofs::client_test {
 namespace {
-
-#if LUMEO_PLANTED_BUGS
-const bool kBugChosen = [] {
-    set_planted_bug(std::getenv("LUMEO_BUG"));
-    return true;
-}();
-#endif
 
 TEST_CASE("reads and writes continue beside a hung disk, whose server keeps its lease") {
     Streams streams({1, 8, 2 * kMiB, 100'000'000});
@@ -96,7 +88,6 @@ TEST_CASE("a mount reads from the replica on its own host") {
     CHECK(asked == std::set{local.id});
 }
 
-// Fails with LUMEO_BUG=chunkd.removals_unheard.
 TEST_CASE("a server keeps its lease while over a thousand removals wait for its hung disk") {
     constexpr uint64_t kChunks = 1'100;
     Cluster cluster;

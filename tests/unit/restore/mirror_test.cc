@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Two simulated sites recover from restores, splits and full disks, and refuse harmful commands.
 #include "common/base/log.h"
-#include "common/base/planted_bug.h"
 #include "tests/unit/client/wall_clocks.h"
 #include "tests/unit/restore/site_pair.h"
 
@@ -231,13 +230,5 @@ TEST_CASE("mirror: a removed directory does not take the secondary's snapshots a
 TEST_CASE("mirror: a new leader does not wait for the session of a killed daemon") {
     snapshot_after_daemon_died();
 }
-
-#if LUMEO_PLANTED_BUGS
-TEST_CASE("mirror: waiting for a killed daemon is caught" * doctest::should_fail()) {
-    const std::shared_ptr<void> until_the_end(nullptr, [](void*) { set_planted_bug(nullptr); });
-    set_planted_bug("mirror.awaits_dead_daemon");
-    snapshot_after_daemon_died();
-}
-#endif
 
 }  // namespace lumeofs::client_test

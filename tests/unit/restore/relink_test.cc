@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // After a restore, every file whose data still exists is readable.
-#include "common/base/planted_bug.h"
 #include "tests/unit/restore/restored_cluster.h"
 #include "tests/unit/tier.h"
 
@@ -285,18 +284,5 @@ TEST_CASE("restore: undoing one returns the files whose chunks it knew as unwrit
     site.restore(newer);
     CHECK(site.has("later", version(2)));
 }
-
-#if LUMEO_PLANTED_BUGS
-TEST_CASE("restore: ignoring successors is caught" * doctest::should_fail()) {
-    const std::shared_ptr<void> until_the_end(nullptr, [](void*) { set_planted_bug(nullptr); });
-    set_planted_bug("restore.ignores_successors");
-    restore_after_rotation();
-}
-TEST_CASE("restore: ignoring the trash is caught" * doctest::should_fail()) {
-    const std::shared_ptr<void> until_the_end(nullptr, [](void*) { set_planted_bug(nullptr); });
-    set_planted_bug("restore.ignores_trash");
-    restore_deleted_files();
-}
-#endif
 
 }  // namespace lumeofs::client_test

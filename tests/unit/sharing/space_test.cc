@@ -1,22 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Snapshots and clones stay shared through repair, moves and erasure coding.
-// Fails with LUMEO_BUG=store.relatives_unshared or metad.family_scatters.
 #include <cstdlib>
 
 #include "chunkd/store/disk/sharing.h"
 #include "chunkd/store/files/geometry.h"
-#include "common/base/planted_bug.h"
 #include "tests/unit/sharing/fixture.h"
 
 namespace lumeofs::client_test {
 namespace {
-
-#if LUMEO_PLANTED_BUGS
-const bool kBugChosen = [] {
-    set_planted_bug(std::getenv("LUMEO_BUG"));
-    return true;
-}();
-#endif
 
 TEST_CASE("space: the first write after a snapshot does not read the chunk") {
     Image f(3, 5 * kImageSize + 8);

@@ -3,19 +3,11 @@
 #include <cstdlib>
 
 #include "common/base/inode_flags.h"
-#include "common/base/planted_bug.h"
 #include "tests/unit/snapshots/fixture.h"
 #include "tests/unit/tier.h"
 
 namespace lumeofs::client_test {
 namespace {
-
-#if LUMEO_PLANTED_BUGS
-const bool kBugChosen = [] {
-    set_planted_bug(std::getenv("LUMEO_BUG"));
-    return true;
-}();
-#endif
 
 // Few names, so that they collide. Operations that the file system refuses do no harm.
 void change_randomly(PathClient& client, Prng& random, int count) {

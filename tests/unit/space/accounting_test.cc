@@ -4,7 +4,6 @@
 // It sees these planted bugs: metad.nospc_before_trash, metad.trash_follows_clock.
 #include <cstdlib>
 
-#include "common/base/planted_bug.h"
 #include "metad/chunks/state/cluster_space.h"
 #include "metad/namespace/records/nodes.h"
 #include "metad/namespace/records/upkeep.h"
@@ -15,13 +14,6 @@
 
 namespace lumeofs::client_test {
 namespace {
-
-#if LUMEO_PLANTED_BUGS
-const bool kBugChosen = [] {
-    set_planted_bug(std::getenv("LUMEO_BUG"));
-    return true;
-}();
-#endif
 
 constexpr uint64_t kMiB = 1 << 20;
 

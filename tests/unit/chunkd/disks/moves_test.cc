@@ -9,18 +9,10 @@
 #include "chunkd/store/files/geometry.h"
 #include "chunkd/store/moves/mover.h"
 #include "chunkd/store/remains.h"
-#include "common/base/planted_bug.h"
 #include "tests/unit/chunkd/store/fixture.h"
 
 namespace lumeofs::store {
 namespace {
-
-#if LUMEO_PLANTED_BUGS
-const bool kBugChosen = [] {
-    set_planted_bug(std::getenv("LUMEO_BUG"));
-    return true;
-}();
-#endif
 
 constexpr uint64_t kMebibyte = 1 << 20;
 

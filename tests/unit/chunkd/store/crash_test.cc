@@ -5,20 +5,11 @@
 
 #include <cstdlib>
 
-#include "common/base/planted_bug.h"
 #include "tests/unit/chunkd/store/oracle.h"
 #include "tests/unit/tier.h"
 
 namespace lumeofs::store {
 namespace {
-
-#if LUMEO_PLANTED_BUGS
-// LUMEO_BUG=store.ack_before_sync unit_store: the cases of this file must then fail.
-const bool kBugChosen = [] {
-    set_planted_bug(std::getenv("LUMEO_BUG"));
-    return true;
-}();
-#endif
 
 StoreOptions crash_options(uint64_t seed) {
     StoreOptions options = small_options();

@@ -5,18 +5,10 @@
 
 #include <cstdlib>
 
-#include "common/base/planted_bug.h"
 #include "tests/unit/metad/consensus/fake_cluster.h"
 
 namespace lumeofs::consensus {
 namespace {
-
-#if LUMEO_PLANTED_BUGS
-const bool kBugChosen = [] {
-    set_planted_bug(std::getenv("LUMEO_BUG"));
-    return true;
-}();
-#endif
 
 struct MovingCluster : consensus_test::FakeCluster {
     MovingCluster() : FakeCluster(3) {

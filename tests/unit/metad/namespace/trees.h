@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "common/base/planted_bug.h"
 #include "common/wire/views.h"
 #include "tests/unit/metad/namespace/fixture.h"
 

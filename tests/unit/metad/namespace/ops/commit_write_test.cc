@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Growth, its tails [7], late commits [17], move-outs [34].
-#include "common/base/planted_bug.h"
 #include "common/wire/write_name.h"
 #include "tests/unit/metad/namespace/fixture.h"
 
