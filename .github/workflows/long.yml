@@ -12,7 +12,7 @@ jobs:
       fail-fast: false
       matrix:
         part: [lint, unit, system, faults, site, simulator, planted-bugs, sanitizers, simulator-asan,
-               upgrade, old-releases, kernels, debian-13, release]
+               upgrade, kernels, debian-13, release]
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     container:

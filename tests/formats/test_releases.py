@@ -66,9 +66,11 @@ def test_a_faulty_edit_is_refused(tree, name, pattern, replacement, expected):
     assert expected in complaints(tree)
 
 
-def test_an_incomplete_record_is_refused(tree):
-    (tree / RECORDS / "0.2.0/handover.tar.xz").unlink()
-    assert "0.2.0 lacks handover.tar.xz" in complaints(tree)
+@pytest.mark.parametrize("release, name", [("0.2.0", "log_backup.tar.xz"),
+                                           ("0.4.0", "handover.tar.xz")])
+def test_an_incomplete_record_is_refused(tree, release, name):
+    (tree / RECORDS / release / name).unlink()
+    assert f"{release} lacks {name}" in complaints(tree)
 
 
 def test_the_record_of_another_release_is_refused(tree):

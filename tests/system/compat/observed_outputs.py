@@ -97,8 +97,6 @@ def command_outputs(releases):
 
 
 def all_outputs(releases, build):
-    if releases == ["dbbb53f"]:  # it had no HTTP API, metrics or library
-        return command_outputs(releases)
     start_mirror()
     symbols = subprocess.check_output(
         ["nm", "-D", "--defined-only", "--format=just-symbols", f"{build}/sdk/liblumeofs.so.0"],

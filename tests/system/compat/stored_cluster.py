@@ -17,6 +17,7 @@ RELEASES = Path(os.environ.get("LUMEO_RECORDS") or HERE / "releases")
 CLUSTER = Path("/etc/lumeofs/cluster")
 METADS = "127.0.0.1:19001,127.0.0.1:19002,127.0.0.1:19003"
 MOUNT = CLUSTER / "mnt"
+OLDEST_RUNNING_FORMAT = 4
 
 
 def versions():
@@ -31,6 +32,11 @@ def read_record(release, name):
 
 def format_of(release):
     return read_record(release, "release.json")["format"]
+
+
+def is_supported(release):
+    """Whether its programs work with this build. Of other releases, only the stored data does."""
+    return release != "dbbb53f" and format_of(release) >= OLDEST_RUNNING_FORMAT
 
 
 def write_record(release, name, entries):

@@ -14,11 +14,10 @@ from pathlib import Path
 from events import late, preloaded
 from hosts import KEY, NUMBERS, catch_up, changes_by_watcher, new_directory, watching
 from lab import TOP, Lab, sh, until
-from mounts import FUSE, Mount, children_of, fails_with, is_mounted
+from mounts import FUSE, Mount, children_of, is_mounted
 from watcher import Watcher
 
 REPLAY_GROUP = 4294921286
-RELEASE_0_3_0 = "fcdcd136"
 
 
 def hold_removal(there: str) -> None:
@@ -132,63 +131,28 @@ def handover(_: Lab) -> None:
         assert [event.name for event in watcher.through(there)] == [str(n) for n in range(300)]
 
 
-def start_shared(program: str, role: str, name: str) -> subprocess.Popen[bytes]:
+def start_shared(role: str, name: str) -> subprocess.Popen[bytes]:
     os.makedirs(f"{name}.guards", 0o700, exist_ok=True)
     os.makedirs(name, exist_ok=True)
     return subprocess.Popen(
-        [*preloaded(), program, "--shared", role, os.path.abspath(f"{name}.guards"),
+        [*preloaded(), FUSE, "--shared", role, os.path.abspath(f"{name}.guards"),
          f"{os.environ['LUMEOFS_METADS']}:/{name}", os.path.abspath(name), "-f", "-o",
          f"{KEY},log_file=/var/log/lumeofs/{name}.log,sloppy,inotify"])
 
 
-def take_over_during_replay(standby_program: str) -> tuple[str, subprocess.Popen[bytes]]:
+def standby(_: Lab) -> None:
     name = new_directory()
-    active = start_shared(FUSE, "first", name)
+    active = start_shared("first", name)
     until(lambda: is_mounted(name))
-    standby = start_shared(standby_program, "standby", name)
-    until(lambda: "/dev/fuse" in sh(f"ls -l /proc/{standby.pid}/fd", status=None))
+    guard = start_shared("standby", name)
+    until(lambda: "/dev/fuse" in sh(f"ls -l /proc/{guard.pid}/fd", status=None))
     hold_removal(f"mnt/{name}")
     active.kill()
     active.wait()
-    until(lambda: standby.poll() is not None or children_of(standby.pid))
+    until(lambda: guard.poll() is not None or children_of(guard.pid))
     os.rmdir("marks/held")
-    return name, standby
-
-
-def standby(_: Lab) -> None:
-    name, guard = take_over_during_replay(FUSE)
     catch_up(name, f"mnt/{name}")
     check_unharmed(f"mnt/{name}")
-    sh(f"umount --internal-only {name}")
-    assert guard.wait(60) == 0
-
-
-def old_release(_: Lab) -> None:
-    """Release 0.3.0 knows no barrier."""
-    old = sh(f"{TOP}/tests/system/compat/build-release {RELEASE_0_3_0}").split()[-1]
-    name, guard = take_over_during_replay(f"{old}/bin/lumeofs-fuse")
-    assert guard.wait(60) != 0
-    with fails_with(errno.ENOTCONN):
-        os.listdir(name)
-    check_unharmed(f"mnt/{name}")
-    sh(f"umount --internal-only {name}")
-
-    # Its guard runs this release's clients, and they hand over to its client and back.
-    name = new_directory()
-    sh(f"mkdir {name} old; ln -s {old}/bin/lumeofs-fuse old/")
-    guard = subprocess.Popen(["old/lumeofs-fuse", f"{os.environ['LUMEOFS_METADS']}:/{name}", name,
-                              "-f", "-o", f"{KEY},log_file=/var/log/lumeofs/old.log",
-                              "-o", "sloppy,inotify"])
-    until(lambda: is_mounted(name))
-    with Unpacker(f"mnt/{name}", name):
-        for program in [FUSE, f"{old}/bin/lumeofs-fuse"] * 3 + [FUSE]:
-            sh(f"ln -sf {program} old/lumeofs-fuse; lumeofs upgrade mount {name}")
-            time.sleep(0.6)
-            os.kill(victim := until(lambda: children_of(guard.pid))[0], signal.SIGKILL)
-            until(lambda: victim not in children_of(guard.pid))
-            os.statvfs(name)
-    catch_up(name, f"mnt/{name}")
-    assert changes_by_watcher(f"mnt/{name}") == []
     sh(f"umount --internal-only {name}")
     assert guard.wait(60) == 0
 
