@@ -1,21 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 # Figures, not tests: built on demand by name.
-add_executable(store_bench EXCLUDE_FROM_ALL store_bench.cc)
-target_link_libraries(store_bench PRIVATE lumeo_store)
-add_executable(namespace_bench EXCLUDE_FROM_ALL namespace_bench.cc)
-target_link_libraries(namespace_bench PRIVATE lumeo_namespace)
 add_executable(rpc_bench EXCLUDE_FROM_ALL rpc_bench.cc)
 target_link_libraries(rpc_bench PRIVATE lumeo_rpc)
 add_executable(scale_bench EXCLUDE_FROM_ALL scale_bench.cc)
 target_link_libraries(scale_bench PRIVATE lumeo_metad_service ${TCMALLOC_LIBRARY})
-add_executable(volumes_bench EXCLUDE_FROM_ALL volumes_bench.cc)
-target_link_libraries(volumes_bench PRIVATE lumeo_simcluster)
 add_executable(leader_scale EXCLUDE_FROM_ALL
     leader_scale/fill.cc leader_scale/main.cc leader_scale/peers.cc leader_scale/site.cc
     leader_scale/task_profile.cc)
 target_link_libraries(leader_scale PRIVATE lumeo_metad ${TCMALLOC_LIBRARY})
 set_target_properties(leader_scale PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
-lumeo_speaks_messages(leader_scale scale_bench volumes_bench)
+lumeo_speaks_messages(leader_scale scale_bench)
 
 # `scripts/dev bench` builds these when it needs them.
 file(GLOB fsbench_sources CONFIGURE_DEPENDS fsbench/*.cc)
