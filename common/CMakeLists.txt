@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-lumeo_room(base common/base LINKS PkgConfig::XXHASH spdlog::spdlog)
+lumeo_room(base common/base LINKS PkgConfig::XXHASH spdlog::spdlog absl::strings absl::time
+    ${UTF8PROC_LIBRARY})
 target_compile_options(lumeo_base PRIVATE -fexceptions)  # spdlog catches its own errors
 set_source_files_properties(base/own_release.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 set_source_files_properties(base/version.cc PROPERTIES COMPILE_DEFINITIONS LUMEO_VERSION="${PROJECT_VERSION}")
 lumeo_room(coding common/coding LINKS lumeo_base ${ERASURECODE_LIBRARY})
 target_include_directories(lumeo_coding SYSTEM PRIVATE ${ERASURECODE_INCLUDE})
-lumeo_room(env common/env LINKS lumeo_base ${MOUNT_LIBRARY} Threads::Threads)
+lumeo_room(env common/env LINKS lumeo_base ${MOUNT_LIBRARY} PkgConfig::SYSTEMD Threads::Threads)
+# Only the programs that use it load libsystemd.
+set_source_files_properties(env/service_manager.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 lumeo_room(wire common/wire LINKS lumeo_env lumeo_schema)
 
 file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/precompiled.cc CONTENT "// A target needs a source.\n")

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A logged change that will not be applied, as a line of the report in the recovery directory
-// (docs/RECOVERY.md): the verb, the quoted paths, then the details. Pure.
+// (docs/OUTAGES.md): the verb, the quoted paths, then the details. Pure.
 #pragma once
 
 #include <string>

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/base/log.h"
 
+#include "common/base/absl_view.h"
+#include "common/base/background_log.h"
 #include "common/base/log_scope.h"
-#include "common/base/stderr_sink.h"
-#include "common/base/syslog_sink.h"
 #include "common/base/text.h"
 
+#include <absl/strings/match.h>
+#include <pthread.h>
 #include <spdlog/sinks/basic_file_sink.h>
 #include <spdlog/spdlog.h>
-#include <strings.h>
 
 #include <atomic>
 #include <cerrno>
@@ -26,35 +27,33 @@ namespace {
 struct LogState {
     std::mutex mutex;
     LogOptions options;
-    std::shared_ptr<spdlog::logger> logger;
+    std::shared_ptr<spdlog::logger> to_file;
+    // Both are made for the first line that goes to syslog or the standard error.
+    BackgroundLog* background = nullptr;
+    std::shared_ptr<spdlog::logger> to_reader;
     std::function<void(LogLevel, std::string_view)> hook;
 };
 
 LogState& state() {
-    static LogState* instance = new LogState;
+    static LogState* instance = [] {
+        const auto in_child = [] {
+            state().background = nullptr;
+            state().to_reader = nullptr;
+            state().mutex.unlock();
+        };
+        pthread_atfork([] { state().mutex.lock(); }, [] { state().mutex.unlock(); }, in_child);
+        return new LogState;
+    }();
     return *instance;
 }
 
 std::atomic<int> g_level{static_cast<int>(LogLevel::warn)};
 
-std::shared_ptr<spdlog::logger> make_logger(const LogOptions& options) {
-    std::shared_ptr<spdlog::sinks::sink> sink;
-    if (options.file.empty()) {
-        sink = std::make_shared<StderrSink>(options.json);
-    } else if (options.file == "syslog:") {
-        sink = std::make_shared<SyslogSink>();
-    } else {
-        sink = std::make_shared<spdlog::sinks::basic_file_sink_mt>(options.file);
-    }
-    auto logger = std::make_shared<spdlog::logger>(options.program, sink);
-    // Under systemd the journal has warnings and errors, too.
-    if (!options.file.empty() && options.file != "syslog:" && std::getenv("NOTIFY_SOCKET")) {
-        logger->sinks().push_back(std::make_shared<StderrSink>(options.json));
-        logger->sinks().back()->set_level(spdlog::level::warn);
-    }
+bool is_file(const std::string& name) { return !name.empty() && name != "syslog:"; }
+
+std::shared_ptr<spdlog::logger> configured(std::shared_ptr<spdlog::logger> logger, bool json) {
     logger->set_level(spdlog::level::trace);
-    logger->flush_on(spdlog::level::info);
-    if (options.json) {
+    if (json) {
         logger->set_pattern(
             R"({"time":"%Y-%m-%dT%H:%M:%S.%e%z","level":"%l","program":"%n","message":%v})");
     } else {
@@ -63,9 +62,16 @@ std::shared_ptr<spdlog::logger> make_logger(const LogOptions& options) {
     return logger;
 }
 
+std::shared_ptr<spdlog::logger> logger_to_reader(LogState& log) {
+    using Target = BackgroundLog::Target;
+    if (!log.background) log.background = new BackgroundLog;
+    Target target = log.options.json ? Target::json_to_stderr : Target::text_to_stderr;
+    if (!log.to_file && !log.options.file.empty()) target = Target::syslog;
+    return configured(log.background->make_logger(log.options.program, target), log.options.json);
+}
+
 // spdlog would throw. Sets errno.
 bool can_open(const std::string& file) {
-    if (file.empty() || file == "syslog:") return true;
     std::error_code shown_by_fopen;
     std::filesystem::create_directories(std::filesystem::path(file).parent_path(), shown_by_fopen);
     FILE* opened = std::fopen(file.c_str(), "ae");
@@ -82,21 +88,26 @@ std::string json_quoted(const std::string& printable) {
 }  // namespace
 
 void init_log(const LogOptions& options) {
-    LogOptions usable = options;
+    std::shared_ptr<spdlog::logger> to_file;
     std::string failure;
-    if (!can_open(options.file)) {
+    if (is_file(options.file) && can_open(options.file)) {
+        const auto sink = std::make_shared<spdlog::sinks::basic_file_sink_mt>(options.file);
+        to_file = configured(std::make_shared<spdlog::logger>(options.program, sink), options.json);
+        to_file->flush_on(spdlog::level::info);
+    } else if (is_file(options.file)) {
         failure = fmt::format("cannot open the log file {}: {}; logging to syslog",
                               options.file,
                               std::strerror(errno));
         std::fprintf(stderr, "%s: %s\n", options.program.c_str(), failure.c_str());
-        usable.file = "syslog:";
     }
-    auto logger = make_logger(usable);
-    if (!failure.empty()) logger->error(failure);
-    std::lock_guard lock(state().mutex);
-    state().options = options;
-    state().logger = std::move(logger);
-    g_level = static_cast<int>(options.level);
+    {
+        std::lock_guard lock(state().mutex);
+        state().options = options;
+        state().to_file = std::move(to_file);
+        state().to_reader = nullptr;
+        g_level = static_cast<int>(options.level);
+    }
+    if (!failure.empty()) log_line(LogLevel::error, failure);
 }
 
 void set_log_level(LogLevel level) { g_level = static_cast<int>(level); }
@@ -107,8 +118,7 @@ void reopen_log() {
         std::lock_guard lock(state().mutex);
         options = state().options;
     }
-    if (options.file.empty() || options.file == "syslog:") return;
-    if (!can_open(options.file)) return;  // the old file stays
+    if (!is_file(options.file) || !can_open(options.file)) return;  // the old file stays
     options.level = static_cast<LogLevel>(g_level.load());
     init_log(options);
 }
@@ -126,7 +136,7 @@ bool parse_log_level(std::string_view text, LogLevel* level) {
                                                                 {"error", LogLevel::error},
                                                                 {"off", LogLevel::off}};
     for (const auto& [name, value] : kNames) {
-        if (name.size() == text.size() && strncasecmp(name.data(), text.data(), text.size()) == 0) {
+        if (absl::EqualsIgnoreCase(to_absl(name), to_absl(text))) {
             *level = value;
             return true;
         }
@@ -143,22 +153,22 @@ void log_line(LogLevel level, std::string_view line) {
         const LogScope none(0);
         return log_line(level, fmt::format("group {}: {}", group, line));
     }
-    std::shared_ptr<spdlog::logger> logger;
-    bool json = false;
-    {
-        std::lock_guard lock(state().mutex);
-        if (state().hook) {
-            state().hook(level, line);
-            return;
-        }
-        if (!state().logger) state().logger = make_logger(state().options);
-        logger = state().logger;
-        json = state().options.json;
-    }
-    auto spd_level = static_cast<spdlog::level::level_enum>(level);
+    LogState& log = state();
+    std::unique_lock lock(log.mutex);
+    if (log.hook) return log.hook(level, line);
+    // Under systemd the journal has warnings and errors, too.
+    const bool has_reader =
+        !log.to_file || (level >= LogLevel::warn && std::getenv("NOTIFY_SOCKET") != nullptr);
+    if (has_reader && !log.to_reader) log.to_reader = logger_to_reader(log);
+    const auto to_file = log.to_file, to_reader = log.to_reader;
+    BackgroundLog* const background = log.background;
+    const bool json = log.options.json;
+    lock.unlock();
     // Any user can choose a file name, so no message may start a line or steer a terminal.
-    const std::string printable = escape_controls(line);
-    logger->log(spd_level, "{}", json ? json_quoted(printable) : printable);
+    const std::string text = json ? json_quoted(escape_controls(line)) : escape_controls(line);
+    const auto spd_level = static_cast<spdlog::level::level_enum>(level);
+    if (to_file) to_file->log(spd_level, text);
+    if (has_reader) background->log(*to_reader, spd_level, text);
 }
 
 }  // namespace lumeofs

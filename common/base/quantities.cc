@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/base/quantities.h"
 
+#include <absl/strings/ascii.h>
+#include <absl/time/civil_time.h>
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <ctime>
 #include <set>
 
+#include "common/base/absl_view.h"
 #include "common/base/text.h"
 #include "common/base/words.h"
 
@@ -24,12 +27,6 @@ template <typename T>
 Result<T> naming(std::string_view kind, std::string_view text, Result<T> result) {
     if (result) return result;
     return result.status().with_context(fmt::format("invalid {} '{}'", kind, excerpt(text, 40)));
-}
-
-std::string lower_case(std::string_view text) {
-    std::string out(text);
-    for (char& c : out) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    return out;
 }
 
 // Removes the leading characters that are in `set`, and returns them.
@@ -75,7 +72,7 @@ Result<Quantity> take_quantity(std::string_view& text) {
 }
 
 Result<uint64_t> size_unit(std::string_view typed, uint64_t base_of_letter) {
-    const std::string unit = lower_case(typed);
+    const std::string unit = absl::AsciiStrToLower(to_absl(typed));
     if (unit.empty() || unit == "b" || unit == "byte" || unit == "bytes") return uint64_t{1};
     const size_t power = std::string_view("kmgtpe").find(unit[0]);
     const std::string rest = unit.substr(1);
@@ -112,7 +109,7 @@ Result<Nanos> duration_unit(std::string_view typed) {
         {" w wk week weeks ", 7 * kDay},
         {" y yr year years ", 365 * kDay}};
     if (typed == "M") return invalid("M can mean minutes or months; write min, or days");
-    const std::string unit = lower_case(typed);
+    const std::string unit = absl::AsciiStrToLower(to_absl(typed));
     if (unit.starts_with("mo")) return invalid("months differ in length; write days");
     for (const auto& row : kUnits) {
         if (row.first.find(" " + unit + " ") != row.first.npos) return row.second;
@@ -164,7 +161,7 @@ Result<Nanos> take_clock_time(std::string_view& text) {
 
 // In seconds east of UTC.
 Result<time_t> zone_offset(std::string_view text) {
-    const std::string name = lower_case(text);
+    const std::string name = absl::AsciiStrToLower(to_absl(text));
     if (name == "z" || name == "utc" || name == "gmt") return time_t{0};
     const int sign = text.starts_with('-') ? -1 : 1;
     const int hours = take_one(text, "+-") ? take_field(text, 2) : -1;
@@ -175,7 +172,8 @@ Result<time_t> zone_offset(std::string_view text) {
     return time_t{sign * (hours * 3'600 + minutes * 60)};
 }
 
-// `shown` is the reading of a local clock, counted as if it were UTC.
+// `shown` is the reading of a local clock, counted as if it were UTC. libc is asked, because
+// Abseil takes a rule in TZ, such as JST-9, for UTC.
 Result<time_t> local_offset(time_t shown) {
     tzset();
     const auto offset_at = [](time_t moment) {
@@ -204,12 +202,9 @@ Result<Nanos> read_date(std::string_view text) {
     const int day = take_one(text, "-") ? take_field(text, 2) : -1;
     if (year < 100 || month < 0 || day < 0) return invalid("write the date as YYYY-MM-DD");
     if (year < 1970 || year > 2200) return invalid("the year must be from 1970 to 2200");
-    tm parts = {};
-    parts.tm_year = year - 1900;
-    parts.tm_mon = month - 1;
-    parts.tm_mday = day;
-    Nanos shown = timegm(&parts) * kSecond;
-    if (parts.tm_mon != month - 1 || parts.tm_mday != day) return invalid("there is no such day");
+    const absl::CivilDay date(year, month, day);
+    if (date.month() != month || date.day() != day) return invalid("there is no such day");
+    Nanos shown = (date - absl::CivilDay()) * kDay;
     take_all(text, " \t");
     if (take_one(text, "Tt") || text.find_first_of(kDecimalDigits) == 0) {
         LFS_ASSIGN(const Nanos time, take_clock_time(text));

@@ -1,9 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/base/text.h"
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_split.h>
+#include <absl/strings/strip.h>
 #include <fmt/format.h>
+#include <utf8proc.h>
 
 #include <algorithm>
+
+#include "common/base/absl_view.h"
 
 namespace lumeofs {
 namespace {
@@ -28,37 +34,23 @@ bool starts_with_mapped_byte(std::string_view text) {
 }  // namespace
 
 std::string_view trim(std::string_view text) {
-    constexpr std::string_view kSpace = " \t\r\n", kByteOrderMark = "\xef\xbb\xbf";
-    if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
-    text.remove_prefix(std::min(text.find_first_not_of(kSpace), text.size()));
-    return text.substr(0, text.find_last_not_of(kSpace) + 1);
+    return from_absl(absl::StripAsciiWhitespace(absl::StripPrefix(to_absl(text), "\xef\xbb\xbf")));
 }
 
 std::vector<std::string> content_lines(std::string_view text) {
     std::vector<std::string> lines;
-    for (size_t at = 0, end = 0; at < text.size(); at = end + 1) {
-        end = std::min(text.find_first_of("\r\n", at), text.size());
-        const std::string_view line = text.substr(at, end - at);
-        const std::string_view content = trim(line.substr(0, line.find('#')));
+    for (const absl::string_view line : absl::StrSplit(to_absl(text), absl::ByAnyChar("\r\n"))) {
+        const std::string_view content = trim(from_absl(line.substr(0, line.find('#'))));
         if (!content.empty()) lines.emplace_back(content);
     }
     return lines;
 }
 
-// RFC 3629, section 4.
 size_t utf8_length(std::string_view text) {
-    if (text.empty()) return 0;
-    const auto first = static_cast<uint8_t>(text[0]);
-    if (first < 0x80) return 1;
-    const size_t length = first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
-    if (first < 0xc2 || first > 0xf4 || text.size() < length) return 0;
-    int low = first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : 0x80;
-    int high = first == 0xed ? 0x9f : first == 0xf4 ? 0x8f : 0xbf;
-    for (size_t i = 1; i < length; ++i, low = 0x80, high = 0xbf) {
-        const auto next = static_cast<uint8_t>(text[i]);
-        if (next < low || next > high) return 0;
-    }
-    return length;
+    utf8proc_int32_t character = 0;
+    const auto* bytes = reinterpret_cast<const utf8proc_uint8_t*>(text.data());
+    const utf8proc_ssize_t length = utf8proc_iterate(bytes, std::ssize(text), &character);
+    return length < 0 ? 0 : static_cast<size_t>(length);
 }
 
 std::string escape_controls(std::string_view text, InvalidUtf8 invalid) {

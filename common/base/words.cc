@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/base/words.h"
 
+#include <absl/time/time.h>
 #include <fmt/format.h>
 
 #include <charconv>
-#include <ctime>
 
 namespace lumeofs {
 namespace {
@@ -34,11 +34,7 @@ std::string time_text(Nanos time) {
 }
 
 std::string date_text(Nanos wall) {
-    const time_t seconds = wall / kSecond;
-    tm parts = {};
-    gmtime_r(&seconds, &parts);
-    char text[32];
-    return {text, std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts)};
+    return absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixNanos(wall), absl::UTCTimeZone());
 }
 
 std::string count_text(uint64_t count, std::string_view noun) {

@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/env/service_manager.h"
 
-#include <sys/socket.h>
-#include <sys/un.h>
+#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
-#include <cstddef>
 #include <cstdlib>
-#include <cstring>
 #include <utility>
 
 #include "common/base/limits.h"
@@ -15,27 +12,10 @@
 #include "common/base/quantities.h"
 
 namespace lumeofs {
-namespace {
-
-bool notify_systemd(const std::string& text) {
-    const char* path = std::getenv("NOTIFY_SOCKET");
-    sockaddr_un to = {};
-    if (path == nullptr || std::strlen(path) >= sizeof to.sun_path) return false;
-    to.sun_family = AF_UNIX;
-    std::strcpy(to.sun_path, path);
-    if (path[0] == '@') to.sun_path[0] = '\0';
-    const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + std::strlen(path));
-    const int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    const auto* address = reinterpret_cast<const sockaddr*>(&to);
-    const bool is_sent = sendto(fd, text.data(), text.size(), MSG_DONTWAIT, address, size) >= 0;
-    close(fd);
-    return is_sent;
-}
-
-}  // namespace
 
 bool tell_service_manager(std::string_view state) {
-    return notify_systemd("READY=1\nSTATUS=" + std::string(state.substr(0, state.find('\n'))));
+    const std::string line(state.substr(0, state.find('\n')));
+    return sd_notifyf(0, "READY=1\nSTATUS=%s", line.c_str()) > 0;
 }
 
 Nanos claim_shutdown_wait() {
@@ -49,7 +29,7 @@ Nanos claim_shutdown_wait() {
         if (!given) LFS_LOG(warn, "LUMEOFS_SHUTDOWN_WAIT is ignored: {}", given.status().text());
     }
     const Nanos limit = static_cast<Nanos>(seconds) * kSecond;
-    notify_systemd("EXTEND_TIMEOUT_USEC=" + std::to_string((limit + kMinute) / kMicrosecond));
+    sd_notify(0, fmt::format("EXTEND_TIMEOUT_USEC={}", (limit + kMinute) / kMicrosecond).c_str());
     return limit;
 }
 

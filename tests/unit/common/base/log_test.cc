@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -54,9 +55,8 @@ TEST_CASE("log: a hung reader of the standard error costs lines, and is told how
         dup2(ends[1], STDERR_FILENO);
         init_log({});
         for (size_t i = 0; i < kLines; ++i) log_line(LogLevel::warn, std::string(9000, 'x') + "!");
-        hear();
-        log_line(LogLevel::warn, "again");
-        hear();
+        log_line(LogLevel::warn, "last");
+        while (!heard.ends_with(" last\n")) hear();
         dup2(saved, STDERR_FILENO);
         for (const int fd : {saved, ends[0], ends[1]}) close(fd);
         set_log_level(LogLevel::warn);
@@ -64,9 +64,26 @@ TEST_CASE("log: a hung reader of the standard error costs lines, and is told how
         const size_t whole = static_cast<size_t>(std::ranges::count(heard, '!'));
         const size_t note = heard.find(fmt::format("did not take {} lines\n", kLines - whole));
         REQUIRE(note != std::string::npos);
-        CHECK(heard.find("xxx", heard.rfind('\n', note)) == std::string::npos);
-        CHECK(heard.ends_with(" again\n"));
+        CHECK(heard[heard.rfind('\n', note) - 1] == '!');
     }
+}
+
+TEST_CASE("log: a process that ends right after its line has written it, also after a fork") {
+    int ends[2];
+    REQUIRE(pipe(ends) == 0);
+    log_line(LogLevel::warn, "the parent has a thread for its log");
+    const pid_t child = fork();
+    if (child == 0) {
+        dup2(ends[1], STDERR_FILENO);
+        log_line(LogLevel::error, "last words");
+        _exit(0);
+    }
+    close(ends[1]);
+    REQUIRE(waitpid(child, nullptr, 0) == child);
+    char heard[200] = "";
+    CHECK(read(ends[0], heard, sizeof heard - 1) > 0);
+    CHECK(std::string_view(heard).ends_with(" last words\n"));
+    close(ends[0]);
 }
 
 TEST_CASE("log: an error gives its cause once, and no internal code") {
