@@ -111,7 +111,7 @@ void StateTransfer::save_handles(wire::SavedClientT* state) const {
 
 void StateTransfer::take_back() {
     mount_.locks.skip_serials_to(mount_.locks.last_serial() + kNumbersSkipped);
-    mount_.meta_.attach_again(skipped);
+    mount_.meta_.attach_again(kNumbersSkipped);
 }
 
 // --- the new client

@@ -50,18 +50,21 @@ public:
     }
 
 private:
-    struct ByKey {
-        using is_transparent = void;
-        static InodeId key(InodeId ino) { return ino; }
-        static InodeId key(const Row& row) { return row.ino; }
-        // Fibonacci hashing: inode numbers come in ranges, and the table uses the low bits.
+    static InodeId key(InodeId ino) { return ino; }
+    static InodeId key(const Row& row) { return row.ino; }
+
+    // Fibonacci hashing: inode numbers come in ranges, and the table uses the low bits.
+    struct Hash {
         size_t operator()(const auto& one) const {
             return key(one).value * 0x9e3779b97f4a7c15 >> 32;
         }
+    };
+    struct Equal {
+        using is_transparent = void;
         bool operator()(const auto& one, const auto& other) const { return key(one) == key(other); }
     };
 
-    tsl::ordered_set<Row, ByKey, ByKey> rows_;
+    tsl::ordered_set<Row, Hash, Equal> rows_;
 };
 
 }  // namespace lumeofs::client
