@@ -11,9 +11,10 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from tests.support.cluster.processes import opened, run
+
 from ..rig.lumeofs import LumeoFS
 from ..rig.payload import BLOCK, DATA, MIB
-from ..rig.sandbox import opened, run
 from .support import (
     Outcome, Outcomes, Site, against_first, make_tree, median_seconds, parallel, pids,
     processor_seconds, read, received_bytes, requests_per, scan, seconds,

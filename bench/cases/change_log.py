@@ -8,7 +8,8 @@ import statistics
 import time
 from collections import defaultdict
 
-from ..rig.sandbox import run
+from tests.support.cluster.processes import run
+
 from .support import (
     Outcome, Outcomes, Site, against_first, drained_seconds, make_tree, median_seconds, seconds,
 )

@@ -9,8 +9,9 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from tests.support.cluster.processes import opened, run
+
 from ..rig.payload import CREATE, DATA
-from ..rig.sandbox import opened, run
 from .support import (
     Outcome, Outcomes, Site, against_first, drained_seconds, make_tree, median_seconds, parallel,
     requests_per, seconds,

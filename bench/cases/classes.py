@@ -10,10 +10,11 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+from tests.support.cluster.processes import opened, wait_until
+
 from ..rig.disk import Disk
 from ..rig.lumeofs import LumeoFS
 from ..rig.payload import BLOCK, DATA, MIB, write_durably
-from ..rig.sandbox import opened, wait_until
 from .support import Outcome, Outcomes, Site
 
 SPEEDS = {"ssd": (0.1, 2000), "hdd": (8, 150)}  # ms, MB/s

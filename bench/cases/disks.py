@@ -10,9 +10,10 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 
-from ..rig.lumeofs import LUMEO_BIN, LumeoFS
+from tests.support.cluster.processes import opened
+
+from ..rig.lumeofs import LumeoFS
 from ..rig.payload import BLOCK, CREATE, DATA, MIB, page_aligned, write_durably
-from ..rig.sandbox import opened
 from .support import Outcome, Outcomes, Site, parallel, pids, read, seconds
 
 
@@ -27,9 +28,8 @@ def restart_metads(system: LumeoFS) -> None:
     for process in running:
         process.wait(60)
     won = system.incidents()["elections"]
-    for host in rig.servers:
-        config = rig.directory / f"{host.name}-metad.json"
-        host.start(config.stem, LUMEO_BIN / "lumeofs-metad", "-config", config)
+    for metad in system.cluster.metads:
+        metad.start()
     rig.wait_for_startup(lambda: system.incidents()["elections"] > won, "a leader")
 
 

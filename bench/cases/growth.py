@@ -9,8 +9,9 @@ from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 
+from tests.support.cluster.processes import opened
+
 from ..rig.payload import BLOCK, CREATE, DATA, MIB
-from ..rig.sandbox import opened
 from .support import Outcomes, Site, against_first, make_tree, processor_seconds
 
 

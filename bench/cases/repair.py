@@ -6,8 +6,9 @@ import os
 import signal
 import time
 
+from tests.support.cluster.processes import wait_until
+
 from ..rig.lumeofs import LumeoFS
-from ..rig.sandbox import wait_until
 from .support import Outcome, Outcomes, Site, make_tree, parallel, pids, processor_seconds, seconds
 
 WRITERS = 8

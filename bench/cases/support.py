@@ -13,11 +13,12 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
+from tests.support.cluster.processes import children, opened, run
+
 from ..rig.figures import timed
 from ..rig.hardware import Rig
 from ..rig.lumeofs import LumeoFS
 from ..rig.payload import CREATE, DATA
-from ..rig.sandbox import opened, run
 from ..rig.settings import Hardware, Software
 
 CASE_SECONDS_MAX = 1800
@@ -130,7 +131,7 @@ def pids(system: LumeoFS, program: str) -> list[int]:
     running = (one.pid for one in rig.processes if one.poll() is None)
     found = [pid for pid in running if rig.log_paths[pid].stem.endswith("-" + program)]
     for pid in found:
-        found += map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split())
+        found += children(pid)
     return found
 
 

@@ -8,8 +8,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from tests.support.cluster.processes import run, wait_until
+
 from ..prerequisites import BUILD_BIN
-from ..rig.sandbox import run, wait_until
 from .systems import System
 
 Figures = dict[str, float]

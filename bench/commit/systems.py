@@ -6,15 +6,13 @@ from abc import ABC, abstractmethod
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from tests.support.cluster.network import Namespace
+from tests.support.cluster.processes import children, run, wait_until
+
 from ..prerequisites import BUILD_BIN
-from ..rig.network import Namespace
-from ..rig.sandbox import Sandbox, remove_mount_point, run, wait_until
+from ..rig.sandbox import Sandbox, remove_mount_point
 
 Roles = dict[str, list[int]]  # the processes of "leader", "mount" and "other servers"
-
-
-def children(pid: int) -> list[int]:
-    return list(map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split()))
 
 
 class System(ABC):
@@ -24,7 +22,6 @@ class System(ABC):
         self.mount.mkdir()
         sandbox.callback(remove_mount_point, self.mount)
         self.network = Namespace(sandbox)
-        self.network.run("ip link set lo up")
 
     @abstractmethod
     def roles(self) -> Roles:

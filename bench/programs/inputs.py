@@ -16,7 +16,7 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 
-from ..rig.sandbox import run
+from tests.support.cluster.processes import run
 
 OLD_TIME, BUILD_TIME, NEW_TIME = 1_600_000_000, 1_600_001_000, 1_600_002_000
 MODE = 0o640

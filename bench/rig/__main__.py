@@ -20,7 +20,6 @@ from typing import Any
 from .commands import RUN_ERRORS, SYSTEMS, calibrate, run_scenario, store_scale
 from .scenarios import SCENARIOS
 from .settings import Hardware, Load, Software
-from .soak import command as soak
 
 
 def add_options(parser: argparse.ArgumentParser, kind: type) -> None:
@@ -63,9 +62,6 @@ def parse_arguments() -> argparse.Namespace:
     command = commands.add_parser("calibrate", help=calibrate.__doc__)
     add_options(command, Hardware)
     command.set_defaults(action=calibrate, disk_ms=8, disk_mbs=20, disks=4, mbit=200, rtt_ms=2)
-    command = commands.add_parser("soak", help=soak.soak.__doc__, description=soak.__doc__)
-    add_options(command, Hardware)
-    soak.add_options(command)
     command = commands.add_parser("store-scale", help=store_scale.__doc__)
     command.add_argument("--chunks", type=int, default=14901, help="default: 1 TB of full chunks")
     command.add_argument("--kib", type=int, default=65536, help="of each chunk; a multiple of 4")

@@ -10,10 +10,11 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from tests.support.cluster.processes import opened
+
 from .figures import Figure, timed
 from .hardware import Rig
 from .payload import BLOCK, DATA, MIB
-from .sandbox import opened
 
 
 def calibrate_disks(rig: Rig) -> Iterator[Figure]:

@@ -16,9 +16,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from tests.support.cluster.processes import run, wait_until
+
 from .disk import Disk
-from .network import Host
-from .sandbox import run, wait_until
+from .network import RigHost
 from .system import REPLICAS, System
 
 PACKAGES = {name: name for name in ("ceph-mon", "ceph-mds", "ceph-osd", "ceph-fuse")}
@@ -29,7 +30,7 @@ Section = dict[str, object]
 
 
 class Osd(NamedTuple):
-    host: Host
+    host: RigHost
     device_class: str
     settings: Section
 
@@ -55,7 +56,7 @@ def new_key() -> str:
     return base64.b64encode(struct.pack("<HQH", 1, 0, 16) + os.urandom(16)).decode()
 
 
-def fast_osd(host: Host, directory: Path) -> Osd:
+def fast_osd(host: RigHost, directory: Path) -> Osd:
     settings: Section = {
         "bluestore_block_path": directory / "block",
         "bluestore_block_size": FILE_BYTES,
@@ -101,7 +102,7 @@ class CephFS(System):
         for name in self.osds:  # BlueStore has its own cache instead of the page cache
             ask(self.home / f"{name}.asok", "cache drop")
 
-    def _plan_osds(self, host: Host) -> list[Osd]:
+    def _plan_osds(self, host: RigHost) -> list[Osd]:
         if not self.rig.hardware.disk_ms:
             return [fast_osd(host, disk.path) for disk in host.disks]
         osds = [self._slow_osd(host, disk) for disk in host.disks]
@@ -116,7 +117,7 @@ class CephFS(System):
             )
         return [*osds, fast_osd(host, fast)]
 
-    def _slow_osd(self, host: Host, disk: Disk) -> Osd:
+    def _slow_osd(self, host: RigHost, disk: Disk) -> Osd:
         device = self.rig.take_device(disk)
         Path(f"/sys/block/{device.name}/queue/rotational").write_text("1")
         return Osd(host, "hdd", {"bluestore_block_path": device})
@@ -158,7 +159,7 @@ class CephFS(System):
         with self.rig.servers[0].entered():
             run(program, *self.options, *arguments)
 
-    def _start(self, host: Host, name: str) -> None:
+    def _start(self, host: RigHost, name: str) -> None:
         host.start(name, f"ceph-{name.partition('.')[0]}", "-f", *self.options, "--name", name)
 
     def _start_osds(self) -> None:

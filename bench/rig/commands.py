@@ -15,13 +15,14 @@ from collections.abc import Iterator
 from dataclasses import fields
 from typing import TypeVar
 
+from tests.support.cluster.processes import run
+
 from ..prerequisites import build, require_packages
 from . import cephfs, gluster, lumeofs, moosefs
 from .calibration import calibrate_disks, calibrate_link
 from .figures import Figure, describe
 from .hardware import Rig
 from .records import Record, append_record, command_line, describe_hardware
-from .sandbox import run
 from .scenarios import ONLY_FOR, SCENARIOS, check_settings
 from .settings import Hardware, Load, Software
 from .system import System

@@ -11,8 +11,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from tests.support.cluster.processes import LIBC, checked, opened, run, wait_until
+
 from ..prerequisites import BUILD_BIN
-from .sandbox import LIBC, Sandbox, checked, opened, remove_mount_point, run, wait_until
+from .sandbox import Sandbox, remove_mount_point
 
 LOOP_CTL_ADD, LOOP_CTL_REMOVE = 0x4C80, 0x4C81
 DISK_BYTES = 16 << 30
@@ -27,13 +29,17 @@ class DiskTotals(NamedTuple):
 
 
 class Disk:
-    def __init__(self, sandbox: Sandbox, name: str, slow: bool, size: int = DISK_BYTES) -> None:
-        self.sandbox, self.path = sandbox, sandbox.directory / name
+    """A plain directory, until `emulate` mounts a device there."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
         self.model: subprocess.Popen[str] | None = None
-        source = ["-t", "tmpfs", "-o", f"size={size}", name]
+
+    def emulate(self, sandbox: Sandbox, slow: bool, size: int) -> None:
+        source = ["-t", "tmpfs", "-o", f"size={size}", self.path.name]
         if slow:
             source = ["-o", "noatime", self._make_device(sandbox, size)]
-        run("mount", *source, sandbox.make_mount_point(name))
+        run("mount", *source, sandbox.make_mount_point(self.path.name))
 
     def _make_device(self, sandbox: Sandbox, size: int) -> str:
         image = self.path.with_suffix(".image")
@@ -59,20 +65,6 @@ class Disk:
 
     def set_speed(self, access_ms: float, mbs: float) -> None:
         self._control(f"{access_ms / 1e3} {1e-6 / mbs if mbs else 0}")
-
-    def pull(self) -> None:
-        """Fails all further I/O of a slow disk. Its file system stays mounted."""
-        assert self.model and self.model.stdin
-        model, self.model = self.model, None
-        model.communicate(timeout=60)
-
-    def move_to(self, path: Path) -> None:
-        """Mounts this disk on another, vacant mount point."""
-        run("mount", "--bind", self.path, path)
-        run("umount", self.path)
-        self.path = path
-        self.sandbox.callback(path.mkdir)  # its first owner removes it again
-        self.sandbox.callback(remove_mount_point, path)
 
     def files(self) -> list[Path]:
         return [path for path in self.path.rglob("*") if path.is_file()]

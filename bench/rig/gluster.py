@@ -4,9 +4,10 @@
 import shutil
 from pathlib import Path
 
+from tests.support.cluster.processes import run
+
 from .disk import Disk
-from .network import Host
-from .sandbox import run
+from .network import RigHost
 from .settings import Hardware
 from .system import REPLICAS, System
 
@@ -19,11 +20,6 @@ PACKAGES = {
 VOLUME = "rig"
 # glusterd and its bricks use fixed paths, so each host gets its own copy of these directories.
 PRIVATE_DIRECTORIES = {"run": "/run", "state": "/var/lib/glusterd", "log": "/var/log/glusterfs"}
-
-
-def with_hostname(name: str) -> list[object]:
-    """A client reads only from one brick if that brick has the client's host name."""
-    return ["unshare", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"', name]
 
 
 class GlusterFS(System):
@@ -53,8 +49,9 @@ class GlusterFS(System):
 
     def mount_command(self, path: Path) -> list[object]:
         host = self.rig.clients[self.mounts.index(path)]
+        # A client reads only from one brick if that brick has the client's host name.
         return [
-            *with_hostname(host.name), "glusterfs", "--no-daemon", f"--log-file={path}.log",
+            *host.with_hostname(), "glusterfs", "--no-daemon", f"--log-file={path}.log",
             f"--volfile-server={self.rig.servers[0].address}", f"--volfile-id={VOLUME}", path,
         ]
 
@@ -69,10 +66,10 @@ class GlusterFS(System):
         run("mkfs.xfs", "-f", "-K", "-i", "size=512", "-n", "size=8192", device)
         run("mount", "-o", "inode64,noatime", device, disk.path)
 
-    def _home(self, host: Host) -> Path:
+    def _home(self, host: RigHost) -> Path:
         return self.rig.directory / f"{host.name}-gluster"
 
-    def _start_glusterd(self, host: Host) -> None:
+    def _start_glusterd(self, host: RigHost) -> None:
         """The bricks detach from glusterd. Its PID namespace ends them together with it."""
         home = self._home(host)
         for name in PRIVATE_DIRECTORIES:
@@ -81,7 +78,7 @@ class GlusterFS(System):
         binds = [f'mount --bind "$0/{name}" {path}' for name, path in PRIVATE_DIRECTORIES.items()]
         script = " && ".join([*binds, 'exec glusterd --no-daemon --log-file="$0d.log"'])
         host.start(
-            f"{host.name}-glusterd", *with_hostname(host.name),
+            f"{host.name}-glusterd", *host.with_hostname(),
             "unshare", "--pid", "--kill-child", "--mount-proc", "sh", "-c", script, home,
         )
 

@@ -9,11 +9,15 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from tests.support.cluster.network import Switch
+from tests.support.cluster.processes import Supervisor, run, wait_until
 
 from ..prerequisites import BUILD_BIN
-from .disk import Disk
-from .network import Host, Namespace
-from .sandbox import Sandbox, run, wait_until
+from .disk import DISK_BYTES, Disk
+from .network import RigHost
+from .sandbox import Sandbox
 from .settings import Hardware
 
 
@@ -24,12 +28,11 @@ class Rig(Sandbox):
 
     def build(self) -> None:
         hardware = self.hardware
-        run("mount", "-t", "tmpfs", "-o", "mode=700", "rig", self.directory)  # logs must not wait
-        self.switch = Namespace(self)
-        self.switch.run("ip link add bridge0 up type bridge")
+        self.keep_in_memory()
+        self.switch = Switch(self)
         count = hardware.servers + (0 if hardware.local else hardware.clients)
         delayed = hardware.rtt_ms > 0
-        self.hosts = [Host(self, self.switch, number + 1, delayed) for number in range(count)]
+        self.hosts = [RigHost(self.switch, number + 1, delayed) for number in range(count)]
         self.servers, self.clients = self.hosts[:hardware.servers], self.hosts[-hardware.clients:]
         if taps := [tap for host in self.hosts for tap in host.taps]:
             delay = hardware.rtt_ms / 2e3
@@ -37,12 +40,18 @@ class Rig(Sandbox):
         for host in self.servers:
             names = [f"{host.name}-disk{number}" for number in range(hardware.disks)]
             size = hardware.disk_mib << 20
-            host.disks = [Disk(self, name, hardware.disk_ms > 0, size) for name in names]
+            host.disks = [self.make_disk(name, hardware.disk_ms > 0, size) for name in names]
         self.disks = [disk for host in self.servers for disk in host.disks]
 
-    def make_metadata_directory(self, host: Host) -> Path:
+    def make_disk(self, name: str, slow: bool, size: int = DISK_BYTES) -> Disk:
+        disk = Disk(self.directory / name)
+        disk.emulate(self, slow, size)
+        return disk
+
+    def make_metadata_directory(self, host: RigHost) -> Path:
         shared = self.hardware.meta_on_disk
-        path = (host.disks[0] if shared else Disk(self, f"{host.name}-meta", False)).path / "meta"
+        disk = host.disks[0] if shared else self.make_disk(f"{host.name}-meta", False)
+        path = disk.path / "meta"
         path.mkdir()
         return path
 
@@ -74,3 +83,15 @@ class Rig(Sandbox):
             disk.set_speed(speeds.disk_ms, speeds.disk_mbs)
         for host in self.hosts if self.hardware.mbit else []:
             host.set_bandwidth(speeds.mbit)
+
+
+class LocalRig(Rig):
+    """Hosts without limits, whose disks are directories in `parent`."""
+
+    def __init__(self, parent: Path) -> None:
+        super().__init__(Hardware())
+        self.parent = parent
+        self.grouping = Supervisor.grouping  # a session for each daemon, as under an init system
+
+    def make_disk(self, name: str, slow: bool, size: int = DISK_BYTES) -> Disk:
+        return Disk(Path(self.enter_context(TemporaryDirectory("", f"{name}-", self.parent))))

@@ -11,9 +11,10 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 
+from tests.support.cluster.processes import opened
+
 from .figures import Figure, Task, latency_figures, repeating, timed
 from .payload import BLOCK, CREATE, DATA, MIB, page_aligned, write_durably
-from .sandbox import opened
 from .system import REPLICAS
 from .workload import Workload
 

@@ -4,8 +4,9 @@
 import os
 from pathlib import Path
 
-from .network import Host
-from .sandbox import run
+from tests.support.cluster.processes import run
+
+from .network import RigHost
 from .system import System
 
 PACKAGES = {
@@ -35,7 +36,7 @@ class MooseFS(System):
             paths = {"DATA_PATH": disks.parent, "HDD_CONF_FILENAME": disks}
             self._start(host, "mfschunkserver", MASTER_HOST=self.master.address, **paths)
 
-    def _start(self, host: Host, daemon: str, **settings: object) -> None:
+    def _start(self, host: RigHost, daemon: str, **settings: object) -> None:
         settings |= {"WORKING_USER": "root", "WORKING_GROUP": "root"}
         settings |= {"NICE_LEVEL": os.nice(0), "DISABLE_OOM_KILLER": 0}
         config = self.rig.directory / f"{host.name}-{daemon}.cfg"

@@ -1,81 +1,42 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Emulated hosts and their links.
-
-A host is an unnamed network namespace. All hosts connect to a bridge in one more such namespace,
-so no packet can leave the rig.
-"""
-
-from __future__ import annotations
+"""Hosts whose links have a bandwidth and a delay."""
 
 import fcntl
 import os
 import struct
-import subprocess
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
+
+from tests.support.cluster.network import Host, Namespace, Switch
+from tests.support.cluster.processes import opened
 
 from .disk import Disk
-from .sandbox import LIBC, Sandbox, checked, opened, run
 
-CLONE_NEWNET = 0x40000000
 TUNSETIFF, TAP_WITHOUT_HEADER = 0x400454CA, 0x1002
-MTU = 9000
 
 
-class Namespace:
-    """A network namespace that lives for as long as the rig."""
-
-    OWN = "/proc/thread-self/ns/net"
-
-    def __init__(self, sandbox: Sandbox) -> None:
-        with opened(self.OWN) as before:
-            checked(LIBC.unshare(CLONE_NEWNET))
-            self.descriptor = sandbox.enter_context(opened(self.OWN))
-            checked(LIBC.setns(before, CLONE_NEWNET))
-        self.path = f"/proc/{os.getpid()}/fd/{self.descriptor}"
-        self.sandbox = sandbox
-
-    @contextmanager
-    def entered(self) -> Iterator[None]:
-        with opened(self.OWN) as before:
-            checked(LIBC.setns(self.descriptor, CLONE_NEWNET))
-            try:
-                yield
-            finally:
-                checked(LIBC.setns(before, CLONE_NEWNET))
-
-    def run(self, line: str) -> str:
-        with self.entered():
-            return run(*line.split())
-
-    def start(self, name: str, *command: object, **options: Any) -> subprocess.Popen[str]:
-        with self.entered():
-            return self.sandbox.start(name, *command, **options)
-
-    def make_tap(self, device: str) -> int:
-        with self.entered():
-            tap = self.sandbox.enter_context(opened("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK))
-            fcntl.ioctl(tap, TUNSETIFF, struct.pack("16sH22x", device.encode(), TAP_WITHOUT_HEADER))
-        return tap
+def make_tap(namespace: Namespace, device: str) -> int:
+    with namespace.entered():
+        tap = namespace.supervisor.enter_context(opened("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK))
+        fcntl.ioctl(tap, TUNSETIFF, struct.pack("16sH22x", device.encode(), TAP_WITHOUT_HEADER))
+    return tap
 
 
-class Host(Namespace):
-    def __init__(self, sandbox: Sandbox, switch: Namespace, number: int, delayed: bool) -> None:
-        super().__init__(sandbox)
-        self.switch = switch
-        self.name, self.address = f"host{number}", f"10.77.0.{number}"
+class RigHost(Host):
+    """The link of a delayed host is two tap devices, which slow_link.cc connects."""
+
+    mtu = 9000
+
+    def __init__(self, switch: Switch, number: int, delayed: bool) -> None:
+        self.delayed = delayed
         self.disks: list[Disk] = []
         self.taps: list[int] = []
-        if delayed:
-            self.taps = [self.make_tap("eth0"), switch.make_tap(self.name)]
+        super().__init__(switch, f"host{number}", f"10.77.0.{number}/24")
+
+    def _make_link(self) -> None:
+        if self.delayed:
+            self.taps = [make_tap(self, "eth0"), make_tap(self.switch, self.name)]
         else:
-            switch.run(f"ip link add {self.name} type veth peer name eth0 netns {self.path}")
-        switch.run(f"ip link set {self.name} mtu {MTU} master bridge0 up")
-        self.run(f"ip address add {self.address}/24 dev eth0")
-        self.run(f"ip link set eth0 mtu {MTU} up")
-        self.run("ip link set lo up")
+            super()._make_link()
 
     def set_bandwidth(self, mbit: float) -> None:
         queue = f"tbf rate {mbit}mbit burst {max(20, mbit // 8):.0f}kb latency 20ms"

@@ -6,7 +6,7 @@ import os
 import random
 from pathlib import Path
 
-from .sandbox import opened
+from tests.support.cluster.processes import opened
 
 MIB = 1 << 20
 BLOCK = 4096

@@ -12,8 +12,9 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
+from tests.support.cluster.processes import opened, stop
+
 from .figures import Figure, Task, repeating, timed
-from .sandbox import opened, stop
 from .workload import Workload
 
 LINE = b"x" * 99 + b"\n"

@@ -8,12 +8,13 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 
+from tests.support.cluster.processes import run
+
 from ..prerequisites import require_packages
 from ..programs.catalog import GROUP, PACKAGES, Job
 from ..programs.inputs import Inputs
 from .figures import Figure, Task, timed
 from .payload import DATA, write_durably
-from .sandbox import run
 from .workload import Workload
 
 

@@ -8,8 +8,9 @@ import subprocess
 from abc import ABC, abstractmethod
 from pathlib import Path
 
+from tests.support.cluster.processes import run, stop
+
 from .hardware import Rig
-from .sandbox import run, stop
 from .settings import Hardware, Software
 
 REPLICAS = 3
@@ -59,10 +60,6 @@ class System(ABC):
         """Counts of log messages that a healthy cluster does not write."""
         return {}
 
-    def count_in_logs(self, program: str, text: str) -> int:
-        logs = self.rig.directory.glob(f"*-{program}.log")
-        return sum(log.read_text().count(text) for log in logs)
-
     def mount(self) -> None:
         self.mount_processes = [
             host.start(f"{host.name}-mount", *self.mount_command(path), *self.mount_options)
@@ -75,8 +72,7 @@ class System(ABC):
         for process in self.mount_processes:
             stop(process)
 
-    def make_cold(self) -> None:
-        """Empties the caches of the mounts, and the page caches of slow disks."""
+    def remount(self) -> None:
         self.drain()
         for path in self.mounts:
             run("umount", "--internal-only", path)
@@ -85,5 +81,9 @@ class System(ABC):
         for process in self.mount_processes:
             process.wait(60)
         self.mount()
+
+    def make_cold(self) -> None:
+        """Empties the caches of the mounts, and the page caches of slow disks."""
+        self.remount()
         for disk in self.rig.disks:
             disk.evict()

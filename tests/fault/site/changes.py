@@ -114,11 +114,6 @@ class ChangeLog:
             tree = self.trees[user.name]
             tree.compared, tree.written = user.model, set()
 
-    def steps(self):
-        while True:
-            self.match_events()
-            yield 0.5
-
     def match_events(self):
         """Returns whether each record and each event so far has its counterpart."""
         with self.lock:

@@ -2,7 +2,7 @@
 """The checks after the load has ended. Each takes the site, users, snapshots and log."""
 import os
 
-from bench.rig.soak.content import size_of
+from content import size_of
 from lab import sh, until
 from load import TRASH_SECONDS
 from machines import BACKUPS, PATIENCE_SECONDS, query

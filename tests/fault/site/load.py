@@ -4,15 +4,13 @@ import errno
 import itertools
 import os
 import shutil
-import threading
 import time
 from collections import Counter, deque
 
-from bench.rig.payload import MIB
-from bench.rig.sandbox import opened
-from bench.rig.soak.content import between, fresh, overwritten, size_of
+from content import MIB, between, fresh, overwritten, size_of
 from machines import Interrupted
 from states import UNPACKING, Mismatch, data_of
+from tests.support.cluster.processes import opened
 from users import QUOTA_BYTES, acting_as
 
 TRASH_SECONDS = 120
@@ -39,7 +37,8 @@ class Load:
                "unpack": 2, "restore": 2, "exceed_quota": 1, "read_as_stranger": 1,
                "read": 30, "list_bucket": 1, "compare_with_log": 6}
 
-    def __init__(self, user, own_machine, log):
+    def __init__(self, user, own_machine, log, rate, rushing):
+        self.rate, self.rushing, self.audited = rate, rushing, 0
         self.user, self.own_machine, self.log, self.dice = user, own_machine, log, user.dice
         self.numbers, self.deleted = itertools.count(), deque(maxlen=20)
         self.operations = self.shuffled_rounds()
@@ -50,20 +49,17 @@ class Load:
         while True:
             yield from self.dice.sample(names, len(names))
 
-    def steps(self, rate, rushing):
-        user, audited = self.user, 0
-        while True:
-            try:
-                self.step(rushing.is_set())
-                if (faults := user.site.faults) != audited:
-                    user.verify_tree(user.site.pick(self.dice))
-                    audited = faults
-            except Interrupted:
-                user.settle()
-            rushing.wait(self.dice.uniform(0, 2) * self.SLOWDOWN / rate)
-            yield 0
+    def step(self):
+        try:
+            self.operate(self.rushing.is_set())
+            if (faults := self.user.site.faults) != self.audited:
+                self.user.verify_tree(self.user.site.pick(self.dice))
+                self.audited = faults
+        except Interrupted:
+            self.user.settle()
+        self.rushing.wait(self.dice.uniform(0, 2) * self.SLOWDOWN / self.rate)
 
-    def step(self, is_rushing):
+    def operate(self, is_rushing):
         user, dice, before = self.user, self.dice, self.user.model
         machine = user.site.pick(dice, self.own_machine if dice.random() < 0.8 else None)
         if is_rushing and dice.random() < 0.15:
@@ -248,10 +244,6 @@ class Archive(Load):
     FILES, SLOWDOWN = 6, 12
     WEIGHTS = {"create": 1, "put": 1, "multipart_upload": 1, "overwrite": 1, "read": 3,
                "compare_with_log": 1}
-
-    def steps(self, rate, _rushing):
-        """It never rushes, because its trash would dominate the samples of space."""
-        return super().steps(rate, threading.Event())
 
     def new_content(self):
         return fresh(self.dice, PART_BYTES + self.dice.randrange(MIB))

@@ -3,7 +3,6 @@
 import http.client
 import json
 import os
-import runpy
 import signal
 import ssl
 import time
@@ -11,11 +10,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import gateways
-from bench.rig.network import CLONE_NEWNET, Namespace
-from bench.rig.sandbox import LIBC, checked, opened
-from lab import BUILD, TOP, sh, until, wait_for_leader
-
-Host = runpy.run_path(f"{TOP}/tests/fault/hosts")["Host"]
+from lab import BUILD, make_switch, sh, until
+from tests.support.cluster import daemons
+from tests.support.cluster.disks import ImageDisk
+from tests.support.cluster.network import Host
 
 PATIENCE_SECONDS = 300
 FENCED_SECONDS = 35  # after these, no request of a silent client can take effect
@@ -39,37 +37,15 @@ def query(command):
     return until(lambda: json.loads(sh(f"lumeofs {command} --json")))
 
 
-class Part(Host):
-    """A process, a disk or both. All parts of a machine share its network and its host name."""
-
-    def __init__(self, site, role, number):
-        super().__init__(site, f"{role}{number}", role, number, f"10.77.0.{number}")
-        self.namespace, self.log = f"host{number}", f"/var/log/lumeofs/{self.name}.log"
-
-    def inside(self, *command):
-        return super().inside(f"--uts=/run/{self.namespace}", *command)
-
-    def configure(self, key_file, **settings):
-        Path(self.config).write_text(json.dumps({
-            "node_id": self.node, "address": self.address, "http_port": 0,
-            "auth": {"key_file": key_file}, **settings}))
-
-    def pids(self):
-        """A mount has two: its client's and its guard's."""
-        pid = self.pid()
-        return [*map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split()), pid]
-
-
-class Mount(Part):
-    def __init__(self, site, role, number, export, options):
-        super().__init__(site, role, number)
-        self.export, self.options, self.point = export, options, Path(site.dir, self.name)
-        self.point.mkdir()
+class Mount(daemons.Mount):
+    def __init__(self, machine, role, export, options):
+        name = f"{role}{machine.number}"
+        point = Path(name).absolute()
+        command = machine.site.mount_command(point, f"{MOUNT_OPTIONS},{options}", export)
+        super().__init__(name, machine, point, *machine.with_hostname(), *command)
 
     def start(self):
-        self.launch("lumeofs-fuse", f"{self.place.metads}:{self.export}", self.point, "-f", "-o",
-                    f"{MOUNT_OPTIONS},{self.options}")
-        until(self.point.is_mount, PATIENCE_SECONDS)
+        super().start()
         self.client, _ = self.pids()
 
     def await_new_client(self):
@@ -97,64 +73,45 @@ class HttpsClient(gateways.Client):
         return client
 
     def connect(self):
-        with opened(Namespace.OWN) as own, opened(f"/run/netns/{self.machine.name}") as other:
-            checked(LIBC.setns(other, CLONE_NEWNET))
-            try:
-                connection = super().connect()
-            finally:
-                checked(LIBC.setns(own, CLONE_NEWNET))
+        with self.machine.entered():
+            connection = super().connect()
         return self.machine.site.tls.wrap_socket(connection, server_hostname="s3.test")
 
 
-class Machine:
+class Machine(Host):
     def __init__(self, site, number):
-        self.site, self.number, self.name = site, number, f"host{number}"
-        self.metad, self.chunkd, self.hard_disk, self.gateway = (
-            Part(site, role, number) for role in ("metad", "chunkd", "hdd", "s3-"))
-        self.etc = f"/etc/lumeofs/{self.name}"
-        # On one host, replayed events meet the load and the kills.
-        self.mount = Mount(site, "mount", number, "/",
-                           f"key_file={self.etc}/mount.key" + ",inotify" * (number == 1))
-        self.mounts, self.root = [self.mount], self.mount.point / "users"
-        self.gateway.port = S3_PORT
-        self.processes = [self.metad, self.chunkd, self.mount, self.gateway]
-        self.disks = [self.metad, self.chunkd, self.hard_disk]
+        super().__init__(site.console, f"host{number}", f"10.77.0.{number}/24")
+        self.site, self.number = site, number
+        self.disks = [ImageDisk(f"{kind}{number}", DISK_MIB) for kind in ("metad", "ssd", "hdd")]
+        self.metadata, self.flash, self.hard_disk = self.disks
+        self.metad = site.add_metad(f"metad{number}", self, self.metadata.data, **METAD_SETTINGS)
+        self.chunkd = site.add_chunkd(f"chunkd{number}", self, self.flash.data,
+                                      self.hard_disk.data, **CHUNKD_SETTINGS)
+        for daemon in self.metad, self.chunkd:
+            daemon.command = (*self.with_hostname(), *daemon.command)
         self.is_up, self.failures = False, 0
         self.kill_phase = 0  # odd from the kill of the client until its successor serves
-        sh(f"touch /run/{self.name}; unshare --uts=/run/{self.name} hostname {self.name}")
-        for disk in self.disks:
-            disk.make_disk(DISK_MIB)
 
-    def connect(self):
-        self.metad.make_link("switch")
-        # A host keeps its hardware address, which the others have cached.
-        sh(f"ip -n {self.name} link set eth0 address 02:00:00:00:00:0{self.number}")
-
-    def join(self):
-        wait_for_leader()
-        token = sh("lumeofs token create --role chunkd").split()[-1]
-        sh(f"""umask 077
-               lumeofs join {token} --node {self.chunkd.node} --etc {self.etc} \
-                   --address {self.chunkd.address} --data unused
-               lumeofs token create --name {self.name} --root >{self.etc}/mount.key
-               lumeofs token create --name s3-{self.name} --gateway >{self.etc}/gateway.key""")
-        self.chunkd.configure(f"{self.etc}/chunkd.key", master_address=self.site.metads,
-                              data_dir=[self.chunkd.data, self.hard_disk.data], **CHUNKD_SETTINGS)
+    def add_clients(self):
+        key = self.site.create_key(self.name, "--root")
+        # On one host, replayed events meet the load and the kills.
+        self.mount = Mount(self, "mount", "/", f"key_file={key}" + ",inotify" * (self.number == 1))
+        self.mounts, self.root = [self.mount], self.mount.point / "users"
+        self.gateway = daemons.Service(
+            f"s3-{self.number}", self, *self.with_hostname(), "lumeofs-s3", "--metads",
+            self.site.addresses(), "--key", self.site.create_key(f"s3-{self.name}", "--gateway"),
+            "--certificate", "/etc/lumeofs/s3.pem", port=S3_PORT)
+        self.processes = [self.metad, self.chunkd, self.mount, self.gateway]
 
     def start_clients(self):
-        gateway = self.gateway.launch(
-            "lumeofs-s3", "--metads", self.site.metads, "--key", f"{self.etc}/gateway.key",
-            "--certificate", "/etc/lumeofs/s3.pem")
-        for mount in self.mounts:
-            mount.start()
-        until(lambda: self.gateway.listens(gateway), PATIENCE_SECONDS)
+        for client in self.gateway, *self.mounts:
+            client.start()
         self.is_up = True
 
     def add_watching_mount(self):
         """Its key may write, so that a replay which reached the cluster would take effect."""
-        key = f"{self.etc}/watcher.key"
-        sh(f"umask 077; lumeofs token create --name {WATCHER_KEY} --root >{key}")
-        mount = Mount(self.site, "watcher", self.number, "/users", f"key_file={key},inotify")
+        key = self.site.create_key(WATCHER_KEY, "--root")
+        mount = Mount(self, "watcher", "/users", f"key_file={key},inotify")
         mount.start()
         self.mounts.append(mount)
         self.processes.append(mount)
@@ -169,21 +126,20 @@ class Machine:
 
     def remove_remains(self):
         for part in self.processes:
-            part.end()
+            part.stop()
         for mount in self.mounts:
             mount.remove_remains()
-        sh(f"ip link delete {self.metad.name}; ip netns delete {self.name}")
         for disk in self.disks:
             disk.unplug()
 
     def start_servers_again(self):
         for disk in self.disks:
             disk.plug()
-        files = [Path(disk.disk, f"unsynced{self.failures}") for disk in self.disks]
+        files = [disk.path / f"unsynced{self.failures}" for disk in self.disks]
         # The kernel may have written one back by chance.
         assert not all(file.exists() and file.read_bytes() == UNSYNCED for file in files), (
             f"the disks of {self.name} have kept their unsynced writes")
-        self.connect()
+        self.reboot()
         self.metad.start()
         self.chunkd.start()
 
@@ -208,34 +164,23 @@ class Machine:
             raise
 
 
-class Site:
+class Site(daemons.Cluster):
     def __init__(self):
-        self.dir, self.bin, self.tag, self.failed_at = os.getcwd(), f"{BUILD}/bin", "", 0
-        self.dead_sessions, self.faults = set(), 0
+        super().__init__(make_switch("10.77.0.254/24"), Path(BUILD, "bin"), Path("/etc/lumeofs"))
+        self.dead_sessions, self.faults, self.failed_at = set(), 0, 0
         os.environ.update(ALLOCATOR_SETTINGS)
-        sh("""chmod 755 .; mount -t tmpfs run /run; ip netns attach switch 1
-              ip link add bridge address 02:00:00:00:00:fe type bridge
-              ip address add 10.77.0.254/24 dev bridge; ip link set bridge up
-              lumeofs init --address 10.77.0.1 --data unused""")
+        sh("chmod 755 .; mount -t tmpfs run /run")
         self.machines = [Machine(self, number) for number in (1, 2, 3)]
         *self.victims, self.survivor = self.machines
-        peers = [{"node_id": one.number, "address": one.metad.address} for one in self.machines]
-        self.metads = os.environ["LUMEOFS_METADS"] = ",".join(peer["address"] for peer in peers)
-        for one in self.machines:
-            one.connect()
-            one.metad.configure("/etc/lumeofs/cluster.key", data_dir=one.metad.data, peers=peers,
-                                **METAD_SETTINGS)
-            one.metad.start()
-        for one in self.machines:
-            one.join()
-            one.chunkd.start()
-        self.wait_until_stable()
+        os.environ["LUMEOFS_METADS"] = self.addresses()
+        self.start()
         sh("umask 077; lumeofs certificate --print --names s3.test >/etc/lumeofs/s3.pem")
         sh(f"lumeofs changes keep {LOG_SECONDS}s")
         self.tls = ssl.create_default_context(cafile="/etc/lumeofs/https-ca.crt")
         for one in self.machines:
-            for disk, name in (one.chunkd, "ssd"), (one.hard_disk, "hdd"):
+            for disk, name in (one.flash, "ssd"), (one.hard_disk, "hdd"):
                 sh(f"lumeofs disk class {one.chunkd.node} {disk.data} {name}")
+            one.add_clients()
             one.start_clients()
         until(self.classes_are_known)
         # As `lumeofs init` does on a real host.
@@ -260,9 +205,9 @@ class Site:
             os.kill(pid, signal.SIGSTOP)
         for one in victims:
             one.is_up, one.failures = False, one.failures + 1
-            sh(f"ip link set {one.metad.name} down")
+            one.unplug()
             for disk in one.disks:
-                Path(disk.disk, f"unsynced{one.failures}").write_bytes(UNSYNCED)
+                (disk.path / f"unsynced{one.failures}").write_bytes(UNSYNCED)
                 disk.lose_power()
         for pid in reversed(pids):  # a guard before its client, which it would restart
             with suppress(ProcessLookupError):
@@ -306,10 +251,6 @@ class Site:
     def status():
         return query("api GET /cluster/status")
 
-    def wait_until_stable(self):
-        until(lambda: (now := self.status())["stable"] and now["chunkds"]["online"] == 3,
-              PATIENCE_SECONDS)
-
     def make_leader(self, machine):
-        if self.status()["raft"]["leader"] != machine.number:
+        if self.status()["raft"]["leader_id"] != f"master-{machine.number}":
             sh(f"lumeofs raft transfer master-{machine.number}")

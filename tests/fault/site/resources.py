@@ -9,13 +9,12 @@ from contextlib import suppress
 from pathlib import Path
 from statistics import fmean
 
-from bench.rig.payload import MIB
-from bench.rig.soak.growth import excess_growth
-from bench.rig.soak.run import MEMORY_TOLERANCE, SPACE_TOLERANCE
-from bench.rig.soak.usage import allocated_bytes, resident_bytes
+from content import MIB
 from lab import sh, until
 from machines import query
+from tests.support.cluster.processes import resident_bytes
 
+MEMORY_TOLERANCE, SPACE_TOLERANCE, SLACK_MIB = 0.05, 0.10, 1
 # These grow in steps of 64 MiB, and may take one: a disk from 264 MiB on, the log to a spare file.
 STEP_TOLERANCES = {"ssd": 0.25, "hdd": 0.25, "raft-log": 1}
 PLACES = ["replicas on ssd", "replicas on hdd", "shards on hdd"]
@@ -29,6 +28,23 @@ def processor_seconds():
             fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")")[-1].split()
             ticks += sum(map(int, fields[11:15]))
     return ticks / os.sysconf("SC_CLK_TCK")
+
+
+def allocated_bytes(directory):
+    total = 0
+    for path in directory.rglob("*"):
+        with suppress(FileNotFoundError):
+            total += path.stat().st_blocks * 512
+    return total
+
+
+def excess_growth(series, tolerance):
+    """Compares the mean of the last quarter with the higher of the two before it."""
+    ends = [len(series) * number // 4 for number in range(1, 5)]
+    second, third, last = (fmean(series[start:end]) for start, end in zip(ends, ends[1:]))
+    if last <= max(second, third) * (1 + tolerance) + SLACK_MIB:
+        return None
+    return f"{second:.1f}, {third:.1f} and {last:.1f} MiB in the last three quarters"
 
 
 def places_of(user, name):
@@ -60,13 +76,13 @@ class Resources:
     def sample(self):
         machines = self.site.machines
         # The kernel of a busy machine drops the pages of the program files.
-        used = {part.name: resident_bytes(part.pid(), "RssAnon")
+        used = {part.name: sum(resident_bytes(pid, "RssAnon") for pid in part.pids())
                 for part in self.survivor.processes}
         used["chunks"] = sum(node.get("used_bytes", 0) for node in query("nodes")["items"])
-        used["ssd"] = sum(shutil.disk_usage(one.chunkd.disk).used for one in machines)
-        used["hdd"] = sum(shutil.disk_usage(one.hard_disk.disk).used for one in machines)
+        used["ssd"] = sum(shutil.disk_usage(one.flash.path).used for one in machines)
+        used["hdd"] = sum(shutil.disk_usage(one.hard_disk.path).used for one in machines)
         for name, directory in ("database", "state"), ("raft-log", "raft"):
-            used[name] = max(allocated_bytes(Path(one.metad.data, directory)) for one in machines)
+            used[name] = max(allocated_bytes(one.metadata.data / directory) for one in machines)
         used["quotas"] = sum(one["used_bytes"] for one in query("quota report")["items"]
                              if one["kind"] == "user")
         self.samples.append({name: size / MIB for name, size in used.items()})

@@ -33,15 +33,13 @@ class Snapshots:
         sh(f"lumeofs snapshot schedule /users --every {EVERY_SECONDS}s --keep {KEPT} "
            f"--lock {LOCK_SECONDS}s")
 
-    def steps(self):
-        while True:
-            with suppress(Interrupted):
-                self.update_list()
-                if new := sorted(self.changes.keys() - self.checksums.keys()):
-                    self.verify_locks()
-                    for name in [*new, *sorted(self.checksums)[:1]]:
-                        self.verify_unless_expired(name)
-            yield 0.5
+    def step(self):
+        with suppress(Interrupted):
+            self.update_list()
+            if new := sorted(self.changes.keys() - self.checksums.keys()):
+                self.verify_locks()
+                for name in [*new, *sorted(self.checksums)[:1]]:
+                    self.verify_unless_expired(name)
 
     def update_list(self):
         machine, began = self.site.pick(self.dice), time.monotonic()

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The states that a user's tree may have while it changes, as docs/GUARANTEES.md defines them.
 
-A model maps paths to the contents of bench/rig/soak. A reading maps them to bytes.
+A model maps paths to the contents of content.py. A reading maps them to bytes.
 """
 import errno
 import os
 from typing import NamedTuple
 
-from bench.rig.soak.content import pieces
+from content import pieces
 
 INCOMPLETE = None  # in a reading: the file fails to open with EIO
 UPLOAD_PREFIX, UNPACKING = ".lumeofs-upload-", "unpacking"

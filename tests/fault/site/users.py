@@ -7,12 +7,12 @@ import time
 from collections import Counter
 from contextlib import contextmanager, suppress
 
-from bench.rig.sandbox import LIBC, opened
-from bench.rig.soak.content import size_of
+from content import size_of
 from gateways import create_access_key
 from lab import sh
 from machines import HttpsClient, Interrupted
 from states import UNPACKING, Change, data_of, differences, expect, read_tree
+from tests.support.cluster.processes import LIBC, opened
 
 AUDITOR = 2000  # can read the users' files only through their default ACLs
 QUOTA_BYTES = 1 << 30  # the default of users
@@ -62,7 +62,7 @@ class User:
     def run(self, *arguments):
         """A `lumeofs` command. The user may lack access to the directories above the programs."""
         with acting_as(0):
-            return subprocess.run(["./lumeofs", *arguments], cwd=self.site.bin, user=self.uid,
+            return subprocess.run(["./lumeofs", *arguments], cwd=self.site.programs, user=self.uid,
                                   group=self.uid, extra_groups=[], env={}, capture_output=True,
                                   text=True)
 

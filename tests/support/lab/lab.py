@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cluster at the addresses and paths of the manuals, in namespaces of its own. See README.md."""
-import ctypes
 import functools
 import glob
 import hashlib
@@ -16,12 +15,18 @@ import sys
 import tempfile
 import threading
 import time
+from pathlib import Path
 
 import leaks
 import polling
+from worker import Worker
 
-CLONE_FILES = 0x400
 TOP = os.path.realpath(os.path.dirname(__file__) + "/../../..")
+sys.path.append(TOP)
+from tests.support.cluster.daemons import auth_settings, write_config  # noqa: E402
+from tests.support.cluster.network import Switch  # noqa: E402
+from tests.support.cluster.processes import Supervisor, wait_until  # noqa: E402
+
 BUILD = os.path.realpath(os.environ.get("BUILD", TOP + "/build"))
 with open(TOP + "/docs/api/openapi.json", encoding="utf-8") as described:
     OPENAPI = json.load(described)
@@ -29,9 +34,10 @@ SEED = int(os.environ.get("LUMEO_SEED") or random.randrange(1 << 32))
 random.seed(SEED)
 
 
-def run_apart(test, keys=True, search_data=False):
+def run_apart(test, keys=True, search_data=False, unsearched=()):
     """Runs test(Lab) as the first process of new namespaces: its end ends everything.
-    With `search_data` or LUMEO_LONG=1, the final search for secrets includes the chunks."""
+    With `search_data` or LUMEO_LONG=1, the final search for secrets includes the chunks.
+    It omits the files that match a pattern in `unsearched`."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     os.environ.update(BUILD=BUILD, LUMEO_SEED=str(SEED))
     if os.getpid() != 1 or not os.getcwd().endswith(".lumeofs-lab"):
@@ -53,7 +59,7 @@ def run_apart(test, keys=True, search_data=False):
            mount --bind etc /etc && mount --bind log /var/log && ln -s /etc/lumeofs configs""")
     try:
         test(Lab(keys))
-        search_for_secrets(search_data or os.environ.get("LUMEO_LONG") == "1")
+        search_for_secrets(search_data or os.environ.get("LUMEO_LONG") == "1", unsearched)
     finally:
         end_namespace()
 
@@ -73,10 +79,11 @@ def end_namespace():
         pass  # none is left
 
 
-def search_for_secrets(search_data=True):
+def search_for_secrets(search_data=True, unsearched=()):
     here, pids = os.getcwd(), filter(str.isdigit, os.listdir("/proc"))
-    of_hosts = glob.glob(here + "/etc/netns/*/lumeofs")  # their /etc/lumeofs
-    counts = leaks.check(here + "/etc/lumeofs", here, pids, of_hosts, search_data)
+    patterns = ["etc/netns/*/lumeofs", *unsearched]  # the first is /etc/lumeofs of other hosts
+    left_out = [path for pattern in patterns for path in glob.glob(f"{here}/{pattern}")]
+    counts = leaks.check(here + "/etc/lumeofs", here, pids, left_out, search_data)
     print("no leak: %d secrets, %d files" % counts)
 
 
@@ -106,18 +113,23 @@ def figure(name, value):
 
 def until(attempt, seconds=60):
     """Tries until no assertion fails, and the result is true. `attempt` must change nothing."""
-    deadline = time.monotonic() + seconds
-    while True:
-        try:
-            with polling.read_only():
-                result = attempt()
-            assert result, f"not within {seconds} s"
-            return result
-        except (AssertionError, ConnectionError, http.client.IncompleteRead):
-            if time.monotonic() > deadline:
-                print(sh("lumeofs status", status=None))
-                raise
-        time.sleep(0.2)
+    def result():
+        with polling.read_only():
+            found = attempt()
+        assert found, f"not within {seconds} s"
+        return found
+
+    tolerated = AssertionError, ConnectionError, http.client.IncompleteRead
+    try:
+        return wait_until(result, "a condition", seconds, 0.2, tolerated)
+    except tolerated:
+        print(sh("lumeofs status", status=None))
+        raise
+
+
+def make_switch(*interfaces):
+    """A bridge in the lab's own namespace. The programs of its hosts log beside the lab's."""
+    return Switch(Supervisor(Path("/var/log/lumeofs")), *interfaces, own=True)
 
 
 def crash_mount(guard: subprocess.Popen) -> None:
@@ -211,7 +223,7 @@ class Lab:
             "node_id": name,
             "http_port": http_port(name),
             "data_dir": os.path.abspath(name),
-            "auth": None if self.keys else {"mode": "none"},
+            "auth": None if self.keys else auth_settings(None),
             "log": {
                 "file": f"/var/log/lumeofs/{name}.log"
             }
@@ -226,14 +238,8 @@ class Lab:
             config.update(address=f"10.0.2.{number}", master_address=os.environ["LUMEOFS_METADS"],
                           reserve_percent=1)
             if self.keys:
-                config.update(auth={"key_file": f"/etc/lumeofs/{name}/chunkd.key"})
-        with open(f"configs/{name}.json", "w", encoding="utf-8") as file:
-            json.dump(
-                {key: value
-                 for key, value in {
-                     **config,
-                     **more
-                 }.items() if value is not None}, file, indent=1)
+                config.update(auth=auth_settings(f"/etc/lumeofs/{name}/chunkd.key"))
+        write_config(f"configs/{name}.json", config | more)
 
     def start(self, name, **environment):
         if not os.path.exists(f"configs/{name}.json"):
@@ -309,51 +315,45 @@ class Lab:
         return self.status()["raft"]["leader_id"]
 
 
-class Load(threading.Thread):
+class Load(Worker):
     """Makes files, and then overwrites, syncs and reads back blocks all over them."""
     BLOCK = 1 << 16
 
     def __init__(self, files, mebibytes_each, rest=0.02):
         """`mebibytes_each` may be a fraction. `rest`: seconds between operations, once felt() has
         enough of them."""
-        super().__init__(daemon=True)
-        self.rest, self.random = rest, random.Random(random.getrandbits(64))
+        super().__init__("blocks", rest)
+        self.random = random.Random(random.getrandbits(64))
         self.versions = [[0] * int(16 * mebibytes_each) for _ in range(files)]
-        self.times, self.ending, self.ended_well = [], False, False
+        self.times = []
         for file, blocks in enumerate(self.versions):
             with open(f"mnt/load{file}", "wb", 1 << 20) as out:
                 out.writelines(self.content(file, block) for block in range(len(blocks)))
-        self.is_apart = threading.Event()
         self.start()
-        self.is_apart.wait()  # or it would take the pipe of a command along
 
     def content(self, file, block):
         name = f"{file} {block} {self.versions[file][block]}"
         return hashlib.sha256(name.encode()).digest() * (self.BLOCK // 32)
 
-    def run(self):
-        # Else commands would inherit its open file, and wait for the cluster to close it.
-        ctypes.CDLL(None).unshare(CLONE_FILES)
-        self.is_apart.set()
-        while not self.ending:
-            file = self.random.randrange(len(self.versions))
-            block = self.random.randrange(len(self.versions[file]))
-            began = time.monotonic()
+    def step(self):
+        file = self.random.randrange(len(self.versions))
+        block = self.random.randrange(len(self.versions[file]))
+        with self.operation("read+write+fsync"):
             fd = os.open(f"mnt/load{file}", os.O_RDWR | os.O_DIRECT)
             assert os.pread(fd, self.BLOCK, block * self.BLOCK) == self.content(file, block)
             self.versions[file][block] += 1
             os.pwrite(fd, self.content(file, block), block * self.BLOCK)
             os.fsync(fd)
             os.close(fd)
-            self.times.append(time.monotonic() - began)
-            if self.rest and len(self.times) >= 200:
-                time.sleep(self.rest)
-        self.ended_well = True
+        self.times.append(self.last_took)
+
+    def pause(self):
+        return self.rest if len(self.times) >= 200 else 0
 
     def felt(self):
         """Since the last call."""
-        until(lambda: len(self.times) >= 200 or not self.is_alive())
-        assert self.is_alive(), "the load has failed"
+        until(lambda: len(self.times) >= 200 or self.error)
+        self.check()
         p50, p99, longest = map(self.quantile, (50, 99, 100))
         self.times = []
         return f"load p50 {p50:.0f} ms, p99 {p99:.0f} ms, longest {longest:.0f} ms"
@@ -361,8 +361,8 @@ class Load(threading.Thread):
     def goes_on(self):
         """Waits for further operations. Unlike felt(), it leaves the load at its pace."""
         wanted = len(self.times) + 10
-        until(lambda: len(self.times) >= wanted or not self.is_alive())
-        assert self.is_alive(), "the load has failed"
+        until(lambda: len(self.times) >= wanted or self.error)
+        self.check()
 
     def quantile(self, percent):
         times = sorted(self.times)
@@ -370,9 +370,8 @@ class Load(threading.Thread):
 
     def verify(self):
         """Ends the load, and reads everything through a new mount."""
-        self.ending = True
-        self.join(120)
-        assert self.ended_well, "the load has failed"
+        self.stop()
+        self.check()
         sh("umount mnt && lumeofs-fuse $LUMEOFS_METADS mnt")
         for file, blocks in enumerate(self.versions):
             with open(f"mnt/load{file}", "rb", 1 << 20) as back:

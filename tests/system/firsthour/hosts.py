@@ -8,7 +8,12 @@ import os
 import re
 import signal
 import subprocess
-import time
+import sys
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[3]))
+from tests.support.cluster import network  # noqa: E402
+from tests.support.cluster.processes import Supervisor, wait_until  # noqa: E402
 
 PREPARE = r"""
 truncate -s 8G $NAME.disk && mkfs.ext4 -q $NAME.disk
@@ -30,10 +35,6 @@ ln -s /lib/systemd/system/systemd-journald.service $_
 echo $NAME > etc/hostname
 echo 'APT::Get::Assume-Yes "true";' > etc/apt/apt.conf.d/yes
 [ -z "$PACKAGES" ] || cp $PACKAGES/*.deb root
-ip netns add $NAME && ip link add $NAME type veth peer eth0 netns $NAME
-ip link set $NAME master bridge up
-ip -n $NAME address add $ADDRESS/24 dev eth0
-ip -n $NAME link set eth0 up && ip -n $NAME link set lo up
 mkdir $CGROUP/$NAME
 """
 BOOT = r"""
@@ -65,15 +66,7 @@ def sh(command, sees="", status=0, within=(), **variables):
 
 def until(attempt, seconds=90):
     """Tries until no assertion fails."""
-    deadline, pause = time.monotonic() + seconds, 0.1
-    while True:
-        try:
-            return attempt()
-        except AssertionError:
-            if time.monotonic() > deadline:
-                raise
-        time.sleep(pause)
-        pause = min(1.5 * pause, 0.5)
+    return wait_until(lambda: [attempt()], "a condition", seconds, 0.25, (AssertionError,))[0]
 
 
 class Site:
@@ -89,8 +82,9 @@ class Site:
         }
 
     def __enter__(self):
-        sh("""mount -t tmpfs run /run && ip link add bridge up type bridge
+        sh("""mount -t tmpfs run /run
               mkdir cgroup && mount -t cgroup2 cgroup cgroup && mkdir $CGROUP""", **self.variables)
+        self.switch = network.Switch(Supervisor(Path.cwd()), own=True)
         return self
 
     def __exit__(self, failure, *_):
@@ -101,16 +95,18 @@ class Site:
         until(lambda: sh("find $CGROUP -depth -type d -delete", **self.variables))
 
     def host(self, init=SYSTEMD, **variables):
-        self.hosts.append(Host(len(self.hosts) + 1, init, {**self.variables, **variables}))
+        number = len(self.hosts) + 1
+        self.hosts.append(Host(self.switch, number, init, {**self.variables, **variables}))
         self.hosts[-1].boot()
         return self.hosts[-1]
 
 
 class Host:
-    def __init__(self, number, init, variables):
+    def __init__(self, switch, number, init, variables):
         self.name, self.address, self.init = f"node{number}", f"10.0.0.{number}", init
-        self.variables = {**variables, "NAME": self.name, "ADDRESS": self.address}
+        self.variables = {**variables, "NAME": self.name}
         self.running = self.pid = None
+        network.Host(switch, self.name, f"{self.address}/24").register()
         sh(PREPARE, **self.variables)
 
     def boot(self):

@@ -8,8 +8,7 @@ import random
 from collections.abc import Iterator
 from functools import cache
 
-from ..payload import MIB
-
+MIB = 1 << 20
 POOL_BYTES = 8 * MIB
 Content = tuple[range, ...]
 

@@ -1,53 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
 """The verified workload of the fault harness.
 
-Each worker is a process with a folder of its own below the tested directory. It knows in its own
+Each worker has a folder of its own below the tested directory. It knows in its own
 memory, outside of the file system, what was acknowledged, checks as it goes, and checks everything
 at the end. Where the directory is mounted more than once, the workers take turns among the mounts,
 and the end is checked through another one. Each reports its longest operations, so that the harness
 can say what an application felt at each fault. Any error of the file system, and any difference,
 counts; nothing is retried.
-What a worker shows while it runs is in shared memory (Board), because an operation may hang.
 """
 import errno
 import hashlib
-import json
-import multiprocessing
 import os
 import random
 import sys
 import time
 import zlib
 
-SLOW_SECONDS = 0.005    # shorter operations are only counted
+from worker import Worker
+
 DIFFERENCES_KEPT = 20   # texts; all are counted
-
-
-class Board:
-    """Shared memory: what each worker is doing now."""
-
-    # Start of the running operation or 0, operations done, start of the newest done, errors,
-    # differences.
-    FIELDS = 5
-
-    def __init__(self, names):
-        self.names = names
-        self.values = multiprocessing.Array("d", self.FIELDS * len(names), lock=False)
-
-    def get(self, worker, field):
-        return self.values[worker * self.FIELDS + field]
-
-    def set(self, worker, field, value):
-        self.values[worker * self.FIELDS + field] = value
-
-    def running_since(self, worker):
-        return self.get(worker, 0)
-
-    def newest_done_start(self, worker):
-        return self.get(worker, 2)
-
-    def total(self, field):
-        return int(sum(self.get(worker, field) for worker in range(len(self.names))))
 
 
 def content(key, length):
@@ -86,53 +57,51 @@ class Difference(Exception):
     """What was read is not what was acknowledged."""
 
 
-class Worker:
-    """One kind of operation in a loop. Subclasses have setup, step and verify."""
+class FolderWorker(Worker):
+    """One kind of operation in a loop. Subclasses have setup, operate and verify."""
 
-    name = ""
-
-    def __init__(self, index, board, bases, seed):
-        self.index, self.board = index, board
+    def __init__(self, index, bases, seed, rate):
+        """`rate`: steps a second, or 0 for no limit."""
+        super().__init__(self.folder)
         self.dir, self.dir_at_end = (os.path.join(bases[at % len(bases)], self.name)
                                      for at in (index, index + 1))
         self.random = random.Random(f"{seed}.{self.name}")
-        self.slow = []          # (start, seconds)
-        self.counts = {}
-        self.problems = []
+        self.rate, self.due = rate, None
+        self.errors, self.differences, self.problems = 0, 0, []
+        os.mkdir(self.dir)
 
-    def setup(self):
-        pass
+    def step(self):
+        self.guarded(self.operate)
+
+    def pause(self):
+        """Makes up for at most a second of delay."""
+        if not self.rate:
+            return 0
+        now = time.monotonic()
+        self.due = max((self.due or now) + 1.0 / self.rate, now - 1.0)
+        return self.due - now
 
     def close(self):
         """Before everything is compared: what is still open."""
 
-    def timed(self, kind, call, *arguments):
-        """One operation of an application; its time and its error are recorded."""
-        start = time.monotonic()
-        self.board.set(self.index, 0, start)
-        try:
-            return call(*arguments)
-        finally:
-            took = time.monotonic() - start
-            self.board.set(self.index, 0, 0)
-            self.board.set(self.index, 1, self.board.get(self.index, 1) + 1)
-            self.board.set(self.index, 2, start)
-            self.counts[kind] = self.counts.get(kind, 0) + 1
-            if took >= SLOW_SECONDS:
-                self.slow.append((start, took, kind))
+    def finish(self):
+        self.close()
+        self.dir = self.dir_at_end
+        self.guarded(self.verify)
 
     def guarded(self, call):
         """Runs a step; counts what goes wrong instead of ending."""
         try:
             call()
         except Difference as difference:
-            self.problem(4, f"difference: {difference}")
+            self.differences += 1
+            self.problem(f"difference: {difference}")
         except OSError as error:
             code = errno.errorcode.get(error.errno, str(error.errno))
-            self.problem(3, f"error {code}: {error}")
+            self.errors += 1
+            self.problem(f"error {code}: {error}")
 
-    def problem(self, field, text):
-        self.board.set(self.index, field, self.board.get(self.index, field) + 1)
+    def problem(self, text):
         if len(self.problems) < DIFFERENCES_KEPT:
             self.problems.append(text)
             print(f"kill_loop: {self.name}: {text}", file=sys.stderr, flush=True)
@@ -146,27 +115,11 @@ class Worker:
                                  f"first difference at byte {at}")
             raise Difference(f"{what}: expected {str(expected)[:200]}, found {str(found)[:200]}")
 
-    def run(self, stop, rate, ready, go, result_path):
-        os.mkdir(self.dir)
-        self.setup()
-        ready.release()
-        go.wait()
-        due = time.monotonic()
-        while not stop.is_set():
-            self.guarded(self.step)
-            due = max(due + 1.0 / rate, time.monotonic() - 1.0) if rate else 0
-            stop.wait(max(0.0, due - time.monotonic())) if rate else None
-        self.close()
-        self.dir = self.dir_at_end
-        self.guarded(self.verify)
-        with open(result_path, "w", encoding="utf-8") as out:
-            json.dump(dict(slow=self.slow, counts=self.counts, problems=self.problems), out)
 
-
-class Append(Worker):
+class Append(FolderWorker):
     """Appends numbered records, fsync after each; the file is exactly these records."""
 
-    name = "append"
+    folder = "append"
 
     def path(self):
         return os.path.join(self.dir, "log")
@@ -179,7 +132,7 @@ class Append(Worker):
         body = content(f"{self.name}{number}", 20 + number * 37 % 3000)
         return b"%08d%08d" % (number, len(body)) + body
 
-    def step(self):
+    def operate(self):
         data = self.record(self.records)
         self.timed("append+fsync", self.append, data)
         self.records += 1
@@ -207,10 +160,10 @@ class Append(Worker):
                 at += len(data)
 
 
-class Create(Worker):
+class Create(FolderWorker):
     """Creates, writes and closes files; removes the oldest; all that should be there is there."""
 
-    name = "create"
+    folder = "create"
     KEPT = 3000
 
     def setup(self):
@@ -222,7 +175,7 @@ class Create(Worker):
     def path(self, number):
         return os.path.join(self.dir, f"f{number}")
 
-    def step(self):
+    def operate(self):
         number, self.made = self.made, self.made + 1
         self.timed("create+write+close", write_new, self.path(number), self.data(number))
         if self.made - self.removed > self.KEPT:
@@ -243,10 +196,10 @@ class Create(Worker):
             self.guarded(lambda number=number: self.check(number))
 
 
-class Names(Worker):
+class Names(FolderWorker):
     """Renames (to a new name, over another), links and unlinks, against a table in memory."""
 
-    name = "rename"
+    folder = "rename"
 
     def setup(self):
         self.table = {}      # name -> key of its content
@@ -266,7 +219,7 @@ class Names(Worker):
         self.timed("create+write+close", write_new, self.path(name), content(name, 500))
         self.table[name] = name
 
-    def step(self):
+    def operate(self):
         name = self.random.choice(sorted(self.table))
         kind = self.random.choice(("move", "move", "replace", "link", "look"))
         if kind == "move":
@@ -300,15 +253,15 @@ class Names(Worker):
             self.expect(links, os.stat(self.path(name)).st_nlink, f"links of {name}")
 
 
-class Unlink(Worker):
+class Unlink(FolderWorker):
     """Makes a file, removes it, and it is gone; folders too."""
 
-    name = "unlink"
+    folder = "unlink"
 
     def setup(self):
         self.number = 0
 
-    def step(self):
+    def operate(self):
         self.number += 1
         path = os.path.join(self.dir, f"u{self.number % 50}")
         if self.number % 3 == 0:
@@ -327,10 +280,10 @@ class Unlink(Worker):
         self.expect([], os.listdir(self.dir), "entries in the folder")
 
 
-class Read(Worker):
+class Read(FolderWorker):
     """Reads files that never change."""
 
-    name = "read"
+    folder = "read"
     FILES = 100
 
     def setup(self):
@@ -345,7 +298,7 @@ class Read(Worker):
     def data(self, number):
         return content(f"r{number}", number * 1237 % 70000)
 
-    def step(self):
+    def operate(self):
         number = self.random.randrange(self.FILES)
         found = self.timed("open+read+close", read_whole, self.path(number))
         self.expect(self.data(number), found, f"file r{number}")
@@ -367,10 +320,10 @@ class Read(Worker):
         self.expect(self.large, read_whole(self.path("large")), "large file")
 
 
-class Stat(Worker):
+class Stat(FolderWorker):
     """Attributes and listings of files that never change."""
 
-    name = "stat"
+    folder = "stat"
     FILES = 50
 
     def setup(self):
@@ -380,7 +333,7 @@ class Stat(Worker):
             os.chmod(path, 0o600 | number % 8)
             os.utime(path, ns=(number, 10**18 + number))
 
-    def step(self):
+    def operate(self):
         number = self.random.randrange(self.FILES)
         status = self.timed("stat", os.stat, os.path.join(self.dir, f"s{number}"))
         self.expect((number, 0o600 | number % 8, 10**18 + number),
@@ -391,13 +344,13 @@ class Stat(Worker):
 
     def verify(self):
         for _ in range(100):
-            self.step()
+            self.operate()
 
 
-class Overwrite(Worker):
+class Overwrite(FolderWorker):
     """Random writes into one file, against a copy in memory; some fsync, some truncate."""
 
-    name = "overwrite"
+    folder = "overwrite"
     SIZE = 4 << 20   # largest offset of a write
 
     def path(self):
@@ -408,7 +361,7 @@ class Overwrite(Worker):
         self.model = bytearray()
         self.number = 0
 
-    def step(self):
+    def operate(self):
         self.number += 1
         offset = self.random.randrange(self.SIZE)
         length = self.random.randrange(1, 60000)
@@ -435,10 +388,10 @@ class Overwrite(Worker):
         self.expect(bytes(self.model), read_whole(self.path()), "overwritten file")
 
 
-class Passed(Worker):
+class Passed(FolderWorker):
     """One file that is changed through the mounts in turn, and looked at through the others."""
 
-    name = "passed"
+    folder = "passed"
     RECORD = 700
 
     def setup(self):
@@ -447,7 +400,7 @@ class Passed(Worker):
         self.files = [os.open(os.path.join(folder, "log"), os.O_CREAT | os.O_RDWR | os.O_APPEND,
                               0o644) for folder in self.dirs]
 
-    def step(self):
+    def operate(self):
         data = content(f"p{self.number}", self.RECORD)
         writer = self.number % len(self.files)
         self.timed("append to a shared file", write_all, self.files[writer], data)
