@@ -17,7 +17,6 @@ SYSTEM_NAMES = {
     "lumeofs": "LumeoFS",
     "moosefs": "MooseFS",
     "gluster": "GlusterFS",
-    "gluster-tuned": "GlusterFS",
     "cephfs": "CephFS",
 }
 COMPARE_WORKLOADS = {
@@ -93,7 +92,7 @@ def compare_section(results: list[Result], names: dict[str, str], reference: str
         rows.append(Row(title, unit, cells, workload in COMPARE_WORKLOADS, workload))
     rank = {workload: number for number, workload in enumerate(COMPARE_WORKLOADS)}
     rows.sort(key=lambda row: rank.get(row.workload, len(rank)))
-    return Section("Loopback", [*mean_rows(results, names, reference), *rows])
+    return Section("One machine", [*mean_rows(results, names, reference), *rows])
 
 
 def rig_row(records: list[Record], names: dict[str, str]) -> Row:

@@ -7,6 +7,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+from ..rig.commands import RUN_ERRORS
 from .report import Report
 from .results import read_results
 from .rounds import GROUPS, PROGRAM_FILES, QUICK_PROGRAM_FILES, run_rounds
@@ -36,6 +37,9 @@ def add_run_options(parser: argparse.ArgumentParser) -> None:
     add = parser.add_argument
     lock = f"{tempfile.gettempdir()}/lumeofs-bench.lock"
     add("target", nargs="+", help="a peer (see `targets`), NAME=DIR, or NAME=DIR,REMOUNT-COMMAND")
+    add("--other", type=Path, metavar="DIR", help="the programs of the target lumeofs-other")
+    add("--other-options", default="", metavar="OPTION,...", help="its further mount options")
+    add("--disk", type=Path, default="/var/tmp", metavar="DIR", help="where peers keep their data")
     add("--rounds", type=int, default=3, help="number of rounds")
     add("--first-round", type=int, default=0, help="number of the first round")
     add("--groups", default=",".join(GROUPS), help="groups of workloads")
@@ -76,12 +80,13 @@ def parse_arguments() -> argparse.Namespace:
 
 def main() -> None:
     options = parse_arguments()
-    signal.signal(signal.SIGPIPE, signal.SIG_DFL)
-    for number in signal.SIGINT, signal.SIGTERM:
+    if options.action is not run:  # which must remove its peers
+        signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+    for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
         signal.signal(number, lambda caught, _: sys.exit(f"compare: {signal.strsignal(caught)}"))
     try:
         options.action(options)
-    except (OSError, RuntimeError, ValueError) as error:
+    except RUN_ERRORS + (ValueError,) as error:
         sys.exit(f"compare: {error}")
 
 

@@ -8,13 +8,14 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from contextlib import ExitStack
 from typing import NamedTuple
 
 from ..prerequisites import BUILD_BIN, build, require_packages
 from ..programs.catalog import PACKAGES
 from .machine import MachineLock, wait_until_idle
 from .results import read_results
-from .targets import Target, parse_target
+from .targets import Target, check_targets, name_of, open_target
 
 GROUPS = ("meta", "small", "data", "real", "existing", "programs")
 PROGRAM_FILES, QUICK_PROGRAM_FILES = 2000, 300
@@ -23,17 +24,15 @@ PROGRAM_FILES, QUICK_PROGRAM_FILES = 2000, 300
 class Run(NamedTuple):
     round: int
     group: str
-    target: Target
+    target: str
 
     def __str__(self) -> str:
-        return f"round {self.round} {self.group} {self.target.name}"
+        return f"round {self.round} {self.group} {self.target}"
 
 
 def pending_runs(options: argparse.Namespace) -> Iterator[Run]:
     """Each round starts one target later. Runs that the results file already has are omitted."""
-    targets = [parse_target(text) for text in options.target]
-    if len({target.name for target in targets}) < len(targets):
-        raise ValueError("two targets have the same name")
+    targets = list(map(name_of, options.target))
     groups = options.groups.split(",")
     if not set(groups) <= set(GROUPS):
         raise ValueError(f"--groups takes a subset of {','.join(GROUPS)}")
@@ -45,30 +44,31 @@ def pending_runs(options: argparse.Namespace) -> Iterator[Run]:
         first = number % len(targets)
         for group in groups:
             for target in targets[first:] + targets[:first]:
-                skipped = f"{target.name}:{group}" in options.skip.split(",")
-                if not skipped and (number, group, target.name) not in done:
+                skipped = f"{target}:{group}" in options.skip.split(",")
+                if not skipped and (number, group, target) not in done:
                     yield Run(number, group, target)
 
 
-def group_command(options: argparse.Namespace, run: Run) -> list[str]:
+def group_command(options: argparse.Namespace, run: Run, target: Target) -> list[str]:
     if run.group == "programs":
         files = options.program_files or (QUICK_PROGRAM_FILES if options.quick else PROGRAM_FILES)
         command = [sys.executable, "-P", "-m", "bench.compare.programs", "--files", str(files)]
     else:
         command = [str(BUILD_BIN / "fsbench"), "--groups", run.group]
         command += (["--quick"] if options.quick else []) + shlex.split(options.fsbench)
-    command += ["--label", run.target.name]
-    if run.target.remount_command and not options.no_remount:
-        command += ["--remount", run.target.remount_command]
-    return [*command, str(run.target.directory)]
+    command += ["--label", target.name]
+    if target.remount_command and not options.no_remount:
+        command += ["--remount", target.remount_command]
+    return [*command, str(target.directory)]
 
 
-def execute(options: argparse.Namespace, run: Run) -> bool:
+def execute(options: argparse.Namespace, run: Run, target: Target) -> bool:
     """Returns False if --max-run stopped the group. Its finished workloads are still recorded."""
     background_load = wait_until_idle()
     started = time.time()
     try:
-        output = subprocess.check_output(group_command(options, run), timeout=options.max_run)
+        command = group_command(options, run, target)
+        output = subprocess.check_output(command, timeout=options.max_run)
         finished = True
     except subprocess.TimeoutExpired as timeout:
         output, finished = timeout.output or b"", False
@@ -85,6 +85,7 @@ def execute(options: argparse.Namespace, run: Run) -> bool:
 
 
 def run_rounds(options: argparse.Namespace) -> None:
+    check_targets(options)
     runs = list(pending_runs(options))
     if any(run.group == "real" for run in runs):
         require_packages({"git": "git", "tar": "tar"})
@@ -93,7 +94,9 @@ def run_rounds(options: argparse.Namespace) -> None:
     if any(run.group != "programs" for run in runs):
         build("fsbench")
     lock = MachineLock(options.lock, options.hold)
-    for run in runs:
-        with lock.held():
-            if not execute(options, run):
-                print(f"compare: {run}: stopped after {options.max_run} s", file=sys.stderr)
+    with ExitStack() as stack:
+        targets = {name_of(text): open_target(text, options, stack) for text in options.target}
+        for run in runs:
+            with lock.held():
+                if not execute(options, run, targets[run.target]):
+                    print(f"compare: {run}: stopped after {options.max_run} s", file=sys.stderr)
