@@ -87,10 +87,6 @@ MountReply ask_mount_within(const HostMount& mount, const char* attribute, Nanos
     return result;
 }
 
-bool lacks_attribute(const MountReply& reply) {
-    return reply.error == ENODATA || reply.error == EOPNOTSUPP;
-}
-
 // An unknown cluster or volume counts as equal: a needless barrier only takes time.
 class BarrierTarget {
 public:
@@ -163,7 +159,7 @@ ApiAnswer sync_one_mount(const HostMount& mount) {
                    std::strerror(synced.error));
         synced = ask_mount_within(mount, kSyncAttribute, kBarrierPatience);
     }
-    if (synced.error == 0 || is_space(synced.error) || lacks_attribute(synced)) return {200, {}};
+    if (synced.error == 0 || is_space(synced.error)) return {200, {}};
     return synced.error == EIO ? refuse_loss(mount) : refuse_unconfirmed(mount, synced.error);
 }
 
@@ -173,7 +169,7 @@ ApiAnswer sync_if_of_target(const HostMount& mount, Call& call, BarrierTarget& t
     const MountReply cluster = ask_mount_within(mount, kClusterAttribute, kIdentityPatience);
     const bool is_private = cluster.error == EACCES || cluster.error == EPERM;
     if (is_private && !names_cluster_of_call) return {200, {}};
-    if (cluster.error != 0 && !lacks_attribute(cluster)) {
+    if (cluster.error != 0) {
         // Only its source tells what a hung or dead mount shows.
         if (names_cluster_of_call && !is_private &&
             volume_name(source->volume) == volume_name(call["volume"].text()))
@@ -185,8 +181,7 @@ ApiAnswer sync_if_of_target(const HostMount& mount, Call& call, BarrierTarget& t
                    std::strerror(cluster.error));
         return {200, {}};
     }
-    if (!names_cluster_of_call && (cluster.error != 0 || !target.is_cluster(cluster.value)))
-        return {200, {}};
+    if (!names_cluster_of_call && !target.is_cluster(cluster.value)) return {200, {}};
     const MountReply volume = ask_mount_within(mount, kVolumeAttribute, kIdentityPatience);
     if (volume.error == 0 && !target.is_volume(volume.value)) return {200, {}};
     return sync_one_mount(mount);

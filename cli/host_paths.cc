@@ -11,7 +11,6 @@
 #include <cstring>
 #include <filesystem>
 
-#include "cli/file_tree.h"
 #include "cli/format.h"
 #include "cli/path_arguments.h"
 #include "cli/transfer.h"
@@ -36,7 +35,7 @@ bool starts_at_export(const Arguments& typed, const Call& call) {
     return opens_session(typed) || (call.key() && call.key()->role == Role::client);
 }
 
-// Empty if the mount is of an older release.
+// Empty if the mount has none, or does not answer.
 std::string mount_attribute(const HostMount& mount, const char* name) {
     std::array<char, 16'384> value{};
     const ssize_t size = getxattr(mount.point.c_str(), name, value.data(), value.size());
@@ -53,19 +52,25 @@ std::string key_file_of_mount(const HostMount& mount) {
     return file == "none" || access(file.c_str(), R_OK) == 0 ? file : "";
 }
 
+Result<std::string> required_attribute(const HostMount& mount, const char* name) {
+    std::string value = mount_attribute(mount, name);
+    if (!value.empty()) return value;
+    return refuse_path(
+        format("{} does not report its cluster and volume: {}", mount.point, std::strerror(errno)));
+}
+
 // The present name; empty if only the key tells it.
 Result<std::string> volume_of_mount(const HostMount& mount, const Arguments& typed) {
-    const std::string group = mount_attribute(mount, kVolumeAttribute);
+    LFS_ASSIGN(const std::string group, required_attribute(mount, kVolumeAttribute));
     if (group == "0") return std::string(kDefaultVolume);
-    LFS_ASSIGN(const Source source, parse_source(mount.source));
-    // Without the number, or with a key that cannot list volumes, root_in_session() checks this.
-    std::string presumed =
-        typed.given["volume"].is_null() ? source.volume : typed.given["volume"].text();
-    if (group.empty()) return presumed;
     Call call(typed.given, typed.metads);
     LFS_TRY(call.read_key());
     const ApiAnswer volumes = call.ask("GET /volumes");
-    if (volumes.status == 403 && starts_at_export(typed, call)) return presumed;
+    if (volumes.status == 403 && starts_at_export(typed, call)) {
+        // The key cannot list volumes, so root_in_session() checks this name.
+        LFS_ASSIGN(const Source source, parse_source(mount.source));
+        return typed.given["volume"].is_null() ? source.volume : typed.given["volume"].text();
+    }
     LFS_TRY(status_of_answer(volumes));
     for (const Json& volume : volumes.json["items"].items()) {
         if (volume["group"].text() == group) return volume["name"].text();
@@ -78,20 +83,13 @@ Status refuse_root(const HostMount& mount) {
                        " shows a snapshot, a deleted directory or one outside this key's export");
 }
 
-// A mount of an older release does not report its volume, and is recognised by its root's ctime.
 Result<std::string> root_in_session(const HostMount& mount, InodeId root, Call& call) {
     client::RemoteFs fs(call.key());
     LFS_TRY(open_session(call, fs));
-    Result<std::string> path = fs.path_of(root);
-    const std::string group = mount_attribute(mount, kVolumeAttribute);
-    if (group.empty()) {
-        const Result<client::Attr> there = path ? fs.find(*path) : path.status();
-        const Result<TreeEntry> here = local_tree()->find(mount.point, true);
-        if (!there || !here || there->ctime_ns != here->attr.ctime_ns)
-            return refuse_path(mount.point + " runs an older release, and its volume is uncertain");
-    } else if (group != std::to_string(fs.volume_group())) {
+    LFS_ASSIGN(const std::string group, required_attribute(mount, kVolumeAttribute));
+    if (group != std::to_string(fs.volume_group()))
         return refuse_path(mount.point + " is in another volume, which --volume must name");
-    }
+    Result<std::string> path = fs.path_of(root);
     if (!path) return refuse_root(mount);
     return path;
 }
@@ -107,8 +105,6 @@ Result<std::string> root_of_mount(const HostMount& mount, const Arguments& typed
     Call call(typed.given, typed.metads);
     LFS_TRY(call.read_key());
     if (starts_at_export(typed, call)) return root_in_session(mount, InodeId{root.st_ino}, call);
-    if (mount_attribute(mount, kVolumeAttribute).empty())
-        LFS_TRY(root_in_session(mount, InodeId{root.st_ino}, call));
     const ApiAnswer found = call.ask(ApiRequest{"GET", "/file", {{"inode", root.st_ino}}});
     if (found.status != 404 && found.status != 400) LFS_TRY(status_of_answer(found));
     if (!found.json["file_name"].text().starts_with('/')) return refuse_root(mount);
@@ -125,15 +121,10 @@ Result<std::string> path_in_volume(const HostMount& mount,
     return inside;
 }
 
-Status refuse_silent(const HostMount& mount) {
-    return refuse_path(mount.point + " does not report its cluster and volume");
-}
-
 Result<bool> is_mount_of_cluster(const HostMount& mount, Call& call) {
     LFS_ASSIGN(const Source source, parse_source(mount.source));
     if (names_a_metad_of(source, call)) return true;
-    const std::string id = mount_attribute(mount, kClusterAttribute);
-    if (id.empty()) return refuse_silent(mount);
+    LFS_ASSIGN(const std::string id, required_attribute(mount, kClusterAttribute));
     LFS_TRY(call.read_key());
     if (call.key() && cluster_id_text(*call.key()) == id) return true;
     const ApiAnswer status = call.admin().ask_leader({"GET", "/cluster/status"});
@@ -230,8 +221,7 @@ Result<bool> VolumeProbe::may_have(const std::string& path) {
 }
 
 Result<bool> VolumeProbe::is_volume_of(const HostMount& mount) {
-    const std::string group = mount_attribute(mount, kVolumeAttribute);
-    if (group.empty()) return refuse_silent(mount);
+    LFS_ASSIGN(const std::string group, required_attribute(mount, kVolumeAttribute));
     if (session_) return group == std::to_string(session_->volume_group());
     LFS_ASSIGN(const std::string volume, volume_of_mount(mount, typed_));
     return volume == volume_name(typed_.given["volume"].text());

@@ -210,26 +210,10 @@ Result<int> run_job(Call& call,
                     std::string_view verb,
                     const std::string& path,
                     const Result<uint64_t>& id) {
-    if (id.code() == Errc::nosys) {
-        return call.complain(
-            api_error(409,
-                      "conflict",
-                      call["skip_trash"].flag()
-                          ? "--skip-trash needs cluster format 4"
-                          : "--recursive needs cluster format 3; until then, use a mount",
-                      "lumeofs upgrade status"));
-    }
     if (!id) return id.status().with_context(path);
     LFS_ASSIGN(const Json job, await_job(fs, *id));
     print_skipped(job);
     const std::string state = job["state"].text();
-    if (call["skip_trash"].flag() && job["trashed"].is_null()) {
-        return call.complain(
-            api_error(409,
-                      "conflict",
-                      path + " went to the trash: the leader runs an older release",
-                      "lumeofs upgrade status"));
-    }
     const ApiAnswer answer = state == "done" || state == "incomplete"
                                  ? ApiAnswer{200, job}
                                  : api_error(500, "failed", words_of(job_failure(job)));
@@ -246,7 +230,7 @@ Result<RemoteFs::Cloned> clone_directory(RemoteFs& fs,
                                          const std::string& from,
                                          const std::string& to) {
     const Result<uint64_t> id = start_job([&] { return fs.start_clone(from, to); });
-    if (id.code() == Errc::nosys || id.code() == Errc::opnotsupp) return fs.clone_tree(source, to);
+    if (id.code() == Errc::opnotsupp) return fs.clone_tree(source, to);
     if (!id) return id.status().with_context(to);
     LFS_ASSIGN(const Json job, await_job(fs, *id));
     print_skipped(job);

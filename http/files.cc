@@ -145,7 +145,6 @@ using CheckTarget =
     std::function<Status(const Result<client::Attr>& file, const Result<client::Attr>& entry)>;
 
 // Applies `change` to exactly the state of `path` that `check` has accepted.
-// Errc::nosys: `check` has passed, but the cluster format has no conditional changes.
 Result<client::Attr> change_if(client::RemoteFs& fs,
                                std::string path,
                                client::EntryChange change,
@@ -182,11 +181,11 @@ Result<Reply> remove_if(client::RemoteFs& fs,
         const Conditions::Verdict verdict = conditions.evaluate(validators_of(found), false);
         return verdict == Conditions::Verdict::proceed ? ok_status() : Status(Errc::canceled);
     };
-    Status removed;
-    if (!conditions.is_empty())
-        removed = change_if(fs, path, {client::EntryChange::Action::unlink}, check).status();
+    const Status removed =
+        conditions.is_empty()
+            ? fs.remove(path)
+            : change_if(fs, path, {client::EntryChange::Action::unlink}, check).status();
     if (removed.code() == Errc::canceled) return failed_condition(path);
-    if (conditions.is_empty() || removed.code() == Errc::nosys) removed = fs.remove(path);
     LFS_TRY(removed);
     return Reply(204, "text/plain", "");
 }
@@ -287,14 +286,7 @@ private:
     Status put_in_place() {
         if (filled_ > 0) LFS_TRY(write_piece());
         LFS_TRY(use_.fs->close_written(std::exchange(handle_, 0)));
-        const auto only_change = files_.hold_changes(volume_, path_);
-        Result<client::Attr> stored = rename_conditionally();
-        if (stored.code() == Errc::nosys) {
-            LFS_TRY(use_.fs->rename(hidden_, path_, !conditions_.forbids_replacing()));
-            stored = use_.fs->find(path_);
-        } else if (!stored) {
-            return stored.status();
-        }
+        LFS_ASSIGN(const client::Attr stored, rename_conditionally());
         hidden_.clear();
         stored_ = validators_of(stored);
         return ok_status();
@@ -352,14 +344,6 @@ Result<Files::Use> Files::use(const std::string& volume) {
     return use;
 }
 
-// By the last name, since a path has several spellings. Another file's wait seldom delays this one.
-std::unique_lock<std::mutex> Files::hold_changes(const std::string& volume,
-                                                 const std::string& path) {
-    const std::string name =
-        (volume == kDefaultVolume ? "" : volume) + path.substr(path.rfind('/'));
-    return std::unique_lock(changes_[std::hash<std::string>()(name) % changes_.size()]);
-}
-
 std::unique_ptr<Exchange> Files::exchange(const ApiRequest& request,
                                           const std::string& uri,
                                           const Header& header) {
@@ -384,7 +368,6 @@ std::unique_ptr<Exchange> Files::exchange(const ApiRequest& request,
         }
         LFS_ASSIGN(const Use client, use(volume));
         if (!request.is_order()) return get(client, path, request, header);
-        const auto only_change = hold_changes(volume, path);
         return remove_if(*client.fs, path, Conditions(header));
     };
     return std::make_unique<Bodiless>([=] {

@@ -7,7 +7,6 @@
 // thread-safe.
 #pragma once
 
-#include <array>
 #include <mutex>
 
 #include "client/remote/remote_fs.h"
@@ -28,9 +27,6 @@ public:
         std::shared_ptr<client::RemoteFs> fs;
     };
     Result<Use> use(const std::string& volume);  // Errc::again: too many transfers
-    // Held from the last evaluation of a request's conditions to its change. Before cluster
-    // format 3, only this keeps the conditions true.
-    std::unique_lock<std::mutex> hold_changes(const std::string& volume, const std::string& path);
 
 private:
     static constexpr int kTransfersAtOnce = 8;
@@ -38,7 +34,6 @@ private:
     const std::string metad_;
     Forward& forward_;
     std::counting_semaphore<> places_{kTransfersAtOnce};
-    std::array<std::mutex, 64> changes_;
     std::mutex mutex_;                                           // guards fs_
     std::map<std::string, std::weak_ptr<client::RemoteFs>> fs_;  // by volume
 };

@@ -55,7 +55,6 @@ bool serve_all(http::Server& server,
         return false;
     }
     forward.is_sealed = tls.has_value();
-    // This fails under a daemon of release 0.2.0, which passes a pipe and expects nothing.
     const Nanos expiry = tls ? auth::expiry_of(*tls) : 0;
     send(STDIN_FILENO, &expiry, sizeof expiry, MSG_DONTWAIT);
     return true;

@@ -49,19 +49,16 @@ Upkeep::Upkeep(Gateway& gateway) : gateway_(gateway) {
 }
 
 void Upkeep::report(bool is_stopping) {
+    const Nanos expiry = gateway_.statistics.certificate_expiry;
     const Json arguments = {{"host", host_name()},
                             {"url", gateway_.options.url()},
                             {"release", own_release().name},
-                            {"stopping", is_stopping}};
-    const auto send = [this](const Json& given) {
-        return gateway_.keys.admin()->ask_leader({"POST", "/login/gateway", given});
-    };
-    const Nanos expiry = gateway_.statistics.certificate_expiry;
-    ApiAnswer answer = send(Json(arguments).set("certificate_expiry_seconds", expiry / kSecond));
-    if (answer.status == 400) answer = send(arguments);  // an older leader refuses the argument
+                            {"stopping", is_stopping},
+                            {"certificate_expiry_seconds", expiry / kSecond}};
+    const ApiAnswer answer =
+        gateway_.keys.admin()->ask_leader({"POST", "/login/gateway", arguments});
     gateway_.statistics.is_cluster_reachable = answer.is_ok();
-    std::string cause = answer.is_ok() ? "" : answer.error_text();
-    if (answer.status == 404) cause = "its release does not support S3: run `lumeofs upgrade`";
+    const std::string cause = answer.is_ok() ? "" : answer.error_text();
     if (std::exchange(last_error_, cause) == cause) return;
     if (answer.is_ok()) {
         LFS_LOG(info, "the cluster is available again");

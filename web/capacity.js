@@ -33,7 +33,7 @@ export function forecast(all) {
 
 // By their names in the API.
 const MEASURES = {
-  stored: { label: "stored", amount: (one) => one.allocated_bytes ?? one.bytes },
+  stored: { label: "stored", amount: (one) => one.allocated_bytes },
   bytes: { label: "length", amount: (one) => one.bytes },
   inodes: { label: "inodes", amount: (one) => one.files + one.dirs },
 };
@@ -46,7 +46,7 @@ function largest(volume, query) {
     table(items, {
       Directory: (one) => h("a.path", { href: addressWith({ path: one.path }) }, one.path),
       Share: (one) => bar("Relative to the largest", amount(one), amount(items[0])),
-      "#Stored": (one) => (one.allocated_bytes == null ? null : size(one.allocated_bytes)),
+      "#Stored": (one) => size(one.allocated_bytes),
       "#Length": (one) => size(one.bytes),
       "#Files": (one) => whole(one.files),
       "#Directories": (one) => whole(one.dirs),
@@ -55,8 +55,7 @@ function largest(volume, query) {
   ];
   const up = h("a", { href: addressWith({ path: path.replace(/\/[^/]*$/, "") || "/" }) }, "up");
   const links = Object.entries(MEASURES).map(([name, one]) => [one.label, addressWith({ by: name })]);
-  const order = by === "stored" ? "" : `&by=${by}`; // an older leader refuses this default
-  const asked = `/dirstat/largest?path=${encodeName(path)}${order}&count=10&${volume.parameter}`;
+  const asked = `/dirstat/largest?path=${encodeName(path)}&by=${by}&count=10&${volume.parameter}`;
   return section(
     ["Largest directories", h("span.aside.first", path !== "/" && ["in ", h("span.path", path), " · ", up]),
       volume.links, choices("Order of directories", label, links)],

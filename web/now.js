@@ -10,7 +10,7 @@ import { count, share, size, span, whole } from "./words.js";
 
 function figures({ capacity, metads, chunkds, raft, clients, data, trash, snapshots, s3_gateways }) {
   const small = (text) => h("div.small", text);
-  const stored = size(data.allocated_bytes ?? data.bytes);
+  const stored = size(data.allocated_bytes);
   const kept = trash.files + snapshots > 0;
   const gateways = s3_gateways ?? [];
   const stopped = gateways.filter((one) => one.state === "stopped").length;

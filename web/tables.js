@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The pages that are lists: Clients, Raft and Slow.
 import { activity } from "./activity.js";
-import { ask, askPages } from "./api.js";
+import { ask } from "./api.js";
 import { h } from "./dom.js";
 import { answer, host, nodeLink, prose, section, state, table, tile, time } from "./parts.js";
 import { figure, millis, size, span, whole } from "./words.js";
@@ -42,8 +42,7 @@ function clientTable({ items, count, silent_volumes }, status) {
 }
 
 export function clients({ status }, where) {
-  let all = ask(`/clients?limit=${CLIENTS_SHOWN}`);
-  if (all.error?.code === "not_found") all = askPages("/sessions?limit=200"); // an older leader
+  const all = ask(`/clients?limit=${CLIENTS_SHOWN}`);
   const locks = ({ items, count }) => [
     table(items, {
       File: (one) => path(one.file),

@@ -78,8 +78,7 @@ std::string activity_text(const Json& all, bool of_cluster) {
     if (by == "file") columns += " PATH=path";
     std::string text = table_text(all["items"], columns);
     if (const uint64_t pending = all["pending"].number(); pending > 0)
-        text += format("no figures from {}: new, stalled, or of an older release\n",
-                       count_text(pending, "mount"));
+        text += format("no figures from {}: new or stalled\n", count_text(pending, "mount"));
     for (const Json& volume : all["silent_volumes"].items())
         text +=
             format("missing: the clients of {}, which did not respond\n", printable(volume.text()));

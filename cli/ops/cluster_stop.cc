@@ -57,15 +57,8 @@ int stop_whole_cluster(Call& call) {
     }
     if (stop.json["state"].text() != "stopped")
         return call.complain(api_error(409, "conflict", "the cluster was started again meanwhile"));
-    return call.tell(stop, [](const Json& answer) {
-        std::string text;
-        for (const Json& one : answer["cannot_confirm"].items()) {
-            text += printable(one.text()) +
-                    " reports no buffered data, but is too old to confirm that it holds nothing: "
-                    "unmount it before its host is shut down\n";
-        }
-        return text + (text.empty() ? "all" : "all other") +
-               " writes are durable, and new ones wait: the hosts can be shut down\n"
+    return call.tell(stop, [](const Json&) -> std::string {
+        return "all writes are durable, and new ones wait: the hosts can be shut down\n"
                "when they are back, run: lumeofs cluster start\n";
     });
 }

@@ -105,7 +105,7 @@ void probe_disks(Call& call, Visit& visit) {
     for (size_t i = 0; i < servers.size(); ++i) {
         const std::string name = servers[i]["id"].text();
         if (!answers[i].is_ok()) {
-            // Older releases lack the route, and a viewer's key may not use it.
+            // A viewer's key may not use the route.
             visit.find(
                 answers[i].status < 500 ? kAdvice : "NODE_DOWN",
                 format("the disks of {} were not tested: {}", name, answers[i].error_text()),
@@ -170,7 +170,7 @@ void look_at_disks(Visit& visit) {
     }
 }
 
-// Before cluster format 3, placement tells hosts apart only by address. Zones can split one too.
+// Zones can split a host into several failure domains.
 void look_at_hosts(Visit& visit) {
     struct Kernel {
         std::vector<std::string> chunkds;

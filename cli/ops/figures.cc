@@ -37,22 +37,15 @@ ApiAnswer take_look(Call& call) {
     return look;
 }
 
-std::vector<Json> greatest_first(std::vector<Json> items,
-                                 std::string_view key,
-                                 size_t most = SIZE_MAX) {
+std::vector<Json> greatest_first(std::vector<Json> items, std::string_view key) {
     std::ranges::stable_sort(
         items, std::greater(), [key](const Json& one) { return one[key].real(); });
-    items.resize(std::min(items.size(), most));
     return items;
 }
 
-// Of all volumes, the busiest first. A leader of release 3cbf8ef has only a list of sessions.
+// Of all volumes, the busiest first.
 Json ask_clients(Call& call, uint64_t limit) {
-    const ApiAnswer all = call.ask(ApiRequest{"GET", "/clients", {{"limit", limit}}});
-    if (all.status != 404) return all.json;
-    return api_list(
-               greatest_first(call.ask("GET /sessions").json["items"].items(), "ops_per_s", limit))
-        .json;
+    return call.ask(ApiRequest{"GET", "/clients", {{"limit", limit}}}).json;
 }
 
 // The operations between two looks, the costliest first: rates, and times of one.
@@ -111,15 +104,10 @@ Json sum_between(const Json& before, const Json& after) {
 }
 
 // File data bypasses the metads, so their line shows the throughput that the clients report.
-void add_client_throughput(Call& call, bool is_first, Json* sum) {
+void add_client_throughput(Call& call, Json* sum) {
     const Json clients = ask_clients(call, 1);
     sum->merge(
         {{"read_mbps", clients["read_mbps"].real()}, {"write_mbps", clients["write_mbps"].real()}});
-    if (const uint64_t old = clients["unmeasured"].number(); old > 0 && is_first) {
-        fmt::print(stderr,
-                   "lumeofs: MB/s leaves out {} of release 3cbf8ef or older\n",
-                   count_text(old, "client"));
-    }
 }
 
 uint64_t looks_wanted(const Call& call) {
@@ -199,7 +187,7 @@ int show_stats(Call& call) {
         const ApiAnswer after = take_look(call);
         if (!after.is_ok()) return call.complain(after);
         Json sum = sum_between(std::exchange(before, after).json, after.json);
-        if (!after.json["ns_stats"].is_null()) add_client_throughput(call, i == 0, &sum);
+        if (!after.json["ns_stats"].is_null()) add_client_throughput(call, &sum);
         const auto figure = [&sum](const char* key, int places) {
             return format("{:.{}f}", sum[key].real(), places);
         };

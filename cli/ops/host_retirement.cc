@@ -109,23 +109,10 @@ Result<std::set<std::string>> HostRetirement::find_names() {
     return names;
 }
 
-// An older leader would refuse only the last step.
-Status HostRetirement::check_leader_release() {
-    if (cluster_.tokens.empty() || (!is_stolen() && !typed_["keep_keys"].flag()))
-        return ok_status();
-    LFS_ASSIGN(const Json routes, ask("GET /routes"));
-    const auto forgets = [](const Json& route) {
-        return route.text().starts_with("DELETE /keys/former-metads/");
-    };
-    if (std::ranges::any_of(routes["items"].items(), forgets)) return ok_status();
-    return Status(Errc::conflict, "the leader runs an older release: upgrade the metads first");
-}
-
 Status HostRetirement::make_plan() {
     if (is_stolen() && typed_["keep_keys"].flag())
         return Status(Errc::inval, "the keys of a stolen host cannot be kept");
     LFS_TRY(read_inventory());
-    LFS_TRY(check_leader_release());
     LFS_ASSIGN(const std::set<std::string> names, find_names());
     std::set<std::string> keys;
     std::istringstream list(typed_["revoke"].text());

@@ -44,7 +44,6 @@ private:
     std::vector<Json> steps() const;
     std::vector<Json> outages() const;
     std::vector<std::string> idle_keys() const;
-    Status check_leader_release();
     Status drain();
     Status remove_chunkd(const std::string& name);
     Status remove_lost_chunkds();

@@ -306,8 +306,7 @@ Result<Enrolment> enrol_with(const Invitation& invitation, const Json& node) {
         given.keys.push_back(one);
     }
     if (given.keys.empty() || given.node.number() == 0)
-        return Status(Errc::protocol,
-                      "the leader runs an older release: upgrade the cluster first");
+        return Status(Errc::protocol, "the leader's answer lacks the keys or the node");
     return given;
 }
 

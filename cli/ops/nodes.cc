@@ -38,8 +38,7 @@ int list_nodes(Call& call) {
 
 int show_node(Call& call) {
     return call.tell("GET /nodes/*", [](const Json& node) {
-        // These two keys repeat "number" and "last_heard_ms".
-        std::string text = record_text(Json(node).set("node", Json()).set("silent_ms", Json()));
+        std::string text = record_text(node);
         if (!node["migration"].is_null()) text += task_text(node["migration"]) + "\n";
         if (node["disks"].is_null()) return text;
         std::vector<Json> disks = node["disks"].items();

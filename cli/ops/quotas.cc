@@ -117,8 +117,7 @@ int list_quotas(Call& call) {
     request.arguments.set("limited", true);
     const ApiAnswer owners =
         call.through_mount ? api_list(answer.json["owners"].items()) : call.ask(request);
-    // A leader of release 3cbf8ef has no such route, and no such quotas.
-    if (!owners.is_ok() && owners.status != 404) return call.complain(owners);
+    if (!owners.is_ok()) return call.complain(owners);
     answer.json.set("owners", with_owner_names(owners.json["items"]));
     return call.tell(answer, [](const Json& all) {
         if (all["owners"].items().empty()) return directory_quotas_text(all["items"]);

@@ -46,24 +46,7 @@ int show_config(Call& call) {
     });
 }
 
-namespace {
-
-int change_config(Call& call, std::string_view route) {
-    const ApiAnswer answer = call.ask(route);
-    // A leader of release 3cbf8ef does not have the route.
-    if (answer.status == 404 && answer.error_text().starts_with("this daemon has no")) {
-        return call.complain(api_error(409,
-                                       "conflict",
-                                       "the leader's release has no cluster-wide settings: upgrade "
-                                       "the cluster to format 2 first",
-                                       "lumeofs upgrade status"));
-    }
-    return call.tell(answer, message_text);
-}
-
-}  // namespace
-
-int set_config(Call& call) { return change_config(call, "PUT /cluster/config/* value"); }
-int unset_config(Call& call) { return change_config(call, "DELETE /cluster/config/*"); }
+int set_config(Call& call) { return call.tell("PUT /cluster/config/* value", message_text); }
+int unset_config(Call& call) { return call.tell("DELETE /cluster/config/*", message_text); }
 
 }  // namespace lumeofs::cli

@@ -72,9 +72,8 @@ std::string kept_text(const Json& status) {
 // They differ by the holes of sparse files.
 std::string data_size_text(const Json& data) {
     const std::string length = size_text(data["bytes"].number());
-    const Json stored = data["allocated_bytes"];
-    const bool is_same = stored.is_null() || size_text(stored.number()) == length;
-    return is_same ? length : format("{} stored, {} in length", size_text(stored.number()), length);
+    const std::string stored = size_text(data["allocated_bytes"].number());
+    return stored == length ? length : format("{} stored, {} in length", stored, length);
 }
 
 std::string gateways_text(const Json& status) {
@@ -295,7 +294,6 @@ int mute(Call& call) {
                 code,
                 until);
         }
-        if (muted["ended"].is_null()) return code + " is not muted\n";  // an older leader
         return code + (muted["ended"].number() > 0 ? " is no longer muted\n" : " was not muted\n");
     };
     return call.tell(ends ? "DELETE /mutes/* node" : "POST /mutes/* node for", text);

@@ -154,14 +154,12 @@ void summarize_trash(const Call& call, std::string_view verb, const ApiAnswer& a
 
 int show_sums(Call& call) {
     return tell_about_path(call, "GET /dirstat", [](const Json& sums) {
-        return format("{}  {}  {}  {}{}\n",
+        return format("{}  {}  {}  {}  {} stored\n",
                       printable(sums["path"].text()),
                       count_text(sums["files"].number(), "file"),
                       count_text(sums["dirs"].number(), "dir"),
                       size_text(sums["bytes"].number()),
-                      sums["allocated_bytes"].is_null()
-                          ? ""
-                          : "  " + size_text(sums["allocated_bytes"].number()) + " stored");
+                      size_text(sums["allocated_bytes"].number()));
     });
 }
 
@@ -180,8 +178,7 @@ int list_snapshots(Call& call) {
     ApiAnswer list = call.ask(about_path(call, "GET /snapshots"));
     if (list.is_ok() && !call["remote"].is_null()) {
         const ApiAnswer above = call.ask(about_path(call, "GET /snapshots", {{"inherited", true}}));
-        // An older leader refuses the argument.
-        if (!above.is_ok() && above.status != 400) return call.complain(above);
+        if (!above.is_ok()) return call.complain(above);
         list.json.set("inherited", above.json["items"]);
     }
     return call.tell(list, snapshots_text);
@@ -245,14 +242,8 @@ int keep_trash(Call& call) {
 }
 
 int restore_trash(Call& call) {
-    // Through a mount, an older leader would ignore the argument, and restore another version.
-    const char* const route = call.through_mount && !call["inode"].is_null()
-                                  ? "POST /trash/restore/inode to since inode"
-                                  : "POST /trash/restore to since inode";
-    ApiAnswer answer = work_through(call, about_path(call, route, {{"prepare", true}}));
-    if (answer.status == 400 &&
-        answer.error_text().find("no argument 'prepare'") != std::string::npos)
-        answer = work_through(call, about_path(call, route));  // an older leader
+    ApiAnswer answer = work_through(
+        call, about_path(call, "POST /trash/restore to since inode", {{"prepare", true}}));
     Json error = answer.json["error"];
     if (!error["next"].is_null() && !call["volume"].is_null()) {
         error.set("next", command_for_volume(error["next"].text(), call["volume"].text()));

@@ -11,6 +11,7 @@
 namespace lumeofs::cli {
 namespace {
 
+constexpr const char* kRollingUpgradeFrom = "0.4.0";
 constexpr Nanos kPatienceForNode = 5 * kMinute;
 constexpr Nanos kLookAtNodeEvery = 100 * kMillisecond;
 constexpr Nanos kSayWhyAfter = 10 * kSecond;
@@ -124,9 +125,6 @@ std::string other_clients_text(const Json& cluster) {
             table_text(cluster["other_clients"],
                        "CLIENT=host MOUNT=mount VOLUME=volume RUNS=release SESSION=id");
     }
-    const auto is_oldest = [](const Json& one) { return one["bytes_read"].is_null(); };
-    if (std::ranges::any_of(cluster["other_clients"].items(), is_oldest))
-        text += "a client of 3cbf8ef or older needs one last remount instead\n";
     for (const Json& volume : cluster["silent_volumes"].items())
         text +=
             format("the clients of volume {} are unknown: it does not respond\n", volume.text());
@@ -196,6 +194,28 @@ std::optional<ApiAnswer> refusal_of_outage(Call& call,
     return std::nullopt;
 }
 
+// The format cannot be raised while a restart is due, so `upgrade finish` alone is no remedy.
+std::optional<ApiAnswer> refusal_of_format(const Json& cluster) {
+    const uint64_t now = cluster["format"].number();
+    for (const Json& node : cluster["nodes"].items()) {
+        const uint64_t needed = node["installed"]["oldest_format"].number();
+        if (now >= needed) continue;
+        return api_error(
+            409,
+            "conflict",
+            format("nothing was restarted: the cluster has format {}, but release {} on {} needs "
+                   "format {} for a rolling upgrade",
+                   now,
+                   node["installed"]["release"].text(),
+                   node["id"].text(),
+                   needed),
+            format("install release {} everywhere, and run `lumeofs upgrade` and `lumeofs upgrade "
+                   "finish`; or stop all servers, and start them with the new release",
+                   kRollingUpgradeFrom));
+    }
+    return std::nullopt;
+}
+
 // Those that make the cluster unhealthy, by code and subject.
 std::set<std::string> problems_in(const Json& status) {
     std::set<std::string> found;
@@ -250,6 +270,7 @@ int finish_upgrade(Call& call) { return call.tell("POST /upgrade/finish", messag
 int upgrade(Call& call) {
     const ApiAnswer before = call.ask("GET /upgrade");
     if (!before.is_ok()) return call.complain(before);
+    if (const auto refusal = refusal_of_format(before.json)) return call.complain(*refusal);
     std::vector<Json> due;
     for (const Json& node : before.json["nodes"].items()) {
         if (node["trouble"].is_null()) {

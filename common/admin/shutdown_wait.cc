@@ -64,7 +64,7 @@ void ShutdownWait::on_answer(const std::string& address, const ApiAnswer& answer
     if (!answer.is_ok()) {
         const std::string leader = answer.json["leader_address"].text();
         if (!leader.empty()) metads_.try_emplace(leader);
-        // One follower alone cannot elect a leader. A metad of 0.2.0 lacks the route, and fails.
+        // One follower alone cannot elect a leader.
         const auto left =
             std::ranges::count_if(metads_, [](const auto& one) { return one.second.failures < 3; });
         if (left == 0 || (left == 1 && is_follower && metads_.size() > 1)) finish(0);

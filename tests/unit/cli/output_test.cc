@@ -267,6 +267,20 @@ TEST_CASE("output: upgrade refuses at once if the cluster can never spare a node
     CHECK(metad.printed("next: lumeofs upgrade --anyway"));
 }
 
+TEST_CASE("output: upgrade refuses a format in which the installed release does not run") {
+    for (const int number : {3, 4}) {
+        ScriptedMetad metad;
+        const Json node = {{"id", "master-1"},
+                           {"installed", {{"release", "0.5.0"}, {"oldest_format", 4}}}};
+        metad.reply("GET /upgrade",
+                    Json{{"format", number}, {"nodes", std::vector{node}}}.compact());
+        const bool is_refused = number < 4;
+        CHECK(metad.run(upgrade, {{"anyway", true}}) == (is_refused ? 1 : 0));
+        CHECK(metad.printed("has format 3, but release 0.5.0 on master-1") == is_refused);
+        CHECK(metad.printed("next: install release 0.4.0") == is_refused);
+    }
+}
+
 TEST_CASE("output: upgrade counts the running chunk servers, and not those in maintenance") {
     ScriptedMetad metad;
     metad.reply("GET /upgrade", R"({"nodes": [
@@ -320,8 +334,7 @@ TEST_CASE("output: a restore from the trash survives a lost reply") {
 TEST_CASE("output: a refusal after a lost reply says that the first attempt may have succeeded") {
     ScriptedMetad metad;
     int attempts = 0;
-    // A leader of an older release, which cannot prepare a restore.
-    metad.serve("POST /trash/restore path", [&](const Json&) {
+    metad.serve("POST /trash/restore path prepare", [&](const Json&) {
         return ++attempts == 1 ? not_leader("") : api_error(Status(Errc::conflict, "/f exists"));
     });
     CHECK(metad.run(restore_trash, {{"remote", "/f"}}) == 1);
