@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/call.h"
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_split.h>
 #include <unistd.h>
 
 #include <sstream>
@@ -12,6 +14,7 @@
 #include "common/auth/key_file.h"
 #include "common/config/addresses.h"
 #include "common/env/daemon.h"
+#include "common/env/whole_file.h"
 
 namespace lumeofs::cli {
 
@@ -182,6 +185,12 @@ int Call::complain(const ApiAnswer& error) const {
     }
     if (nobody) return kExitUnreachable;
     return error.status == 400 || error.status == 413 ? kExitUsage : kExitTrouble;
+}
+
+std::vector<std::string> list_items(const Json& option) {
+    std::vector<std::string> items = absl::StrSplit(option.text(), ',', absl::SkipWhitespace());
+    for (std::string& item : items) absl::StripAsciiWhitespace(&item);
+    return items;
 }
 
 }  // namespace lumeofs::cli

@@ -63,4 +63,7 @@ private:
     std::optional<AdminClient> admin_;
 };
 
+// The trimmed items of an option such as --disks a,b. Empty ones are left out.
+std::vector<std::string> list_items(const Json& option);
+
 }  // namespace lumeofs::cli

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The FileTree of a cluster.
-#include <sstream>
+
+#include <absl/strings/str_split.h>
 
 #include "cli/file_tree.h"
+#include "common/base/absl_view.h"
 #include "common/base/inode_flags.h"
 
 namespace lumeofs::cli {
@@ -32,9 +34,10 @@ public:
 
     Result<XattrValues> xattrs(const TreeEntry& entry) override {
         LFS_ASSIGN(const Bytes listed, fs_.list_xattrs(entry.attr.ino));
-        std::istringstream names{std::string(as_text(listed))};
+        const std::vector<std::string> names =
+            absl::StrSplit(to_absl(as_text(listed)), '\0', absl::SkipEmpty());
         XattrValues values;
-        for (std::string name; std::getline(names, name, '\0');) {
+        for (const std::string& name : names) {
             const Result<Bytes> value = fs_.get_xattr(entry.attr.ino, name);
             if (value.code() == Errc::nodata || value.code() == Errc::perm) continue;
             LFS_TRY(value);

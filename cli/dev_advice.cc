@@ -6,6 +6,7 @@
 #include "cli/dev_layout.h"
 #include "cli/process.h"
 #include "common/admin/judge_group.h"
+#include "common/base/text.h"
 
 namespace lumeofs::cli {
 
@@ -16,7 +17,7 @@ std::vector<Json> with_dev_advice(const Call& call, std::vector<Json> problems) 
     if (!shape || shape->embedded) return problems;
     if (std::ranges::find_first_of(call.metads(), metads_of(*shape)) == call.metads().end())
         return problems;
-    const std::string where = dir == default_dev_dir() ? "" : " --dir " + shell_quoted(dir);
+    const std::string where = dir == default_dev_dir() ? "" : " --dir " + shell_word(dir);
     const std::vector<DevDaemon> daemons = daemons_of(dir, *shape);
     for (Json& problem : problems) {
         std::vector<Json> steps = problem["next"].items();

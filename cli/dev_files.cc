@@ -12,6 +12,7 @@
 #include "common/admin/json.h"
 #include "common/config/relaxed_json.h"
 #include "common/env/daemon.h"
+#include "common/env/whole_file.h"
 
 namespace lumeofs::cli {
 namespace {

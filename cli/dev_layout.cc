@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/dev_layout.h"
 
+#include <absl/strings/str_join.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -10,6 +11,8 @@
 
 #include "cli/process.h"
 #include "common/admin/json.h"
+#include "common/base/text.h"
+#include "common/env/whole_file.h"
 
 namespace lumeofs::cli {
 namespace {
@@ -37,16 +40,12 @@ Json metad_config(const DevShape& shape, const DevDaemon& daemon) {
 }
 
 Json chunkd_config(const DevShape& shape, const DevDaemon& daemon) {
-    std::string masters;
-    for (const std::string& metad : metads_of(shape)) {
-        masters += (masters.empty() ? "" : ",") + metad;
-    }
     return {{"node_id", daemon.node},
             {"address", kHost},
             {"port", daemon.port},
             {"http_port", shape.embedded ? 0 : daemon.port + kDevHttpOffset},
             {"data_dir", daemon.data_dir},
-            {"master_address", masters},
+            {"master_address", absl::StrJoin(metads_of(shape), ",")},
             {"reserve_percent", 1},
             {"log", {{"level", "info"}}}};
 }
@@ -117,8 +116,8 @@ std::vector<std::string> metads_of(const DevShape& shape) {
 }
 
 std::string manifest_text(const std::string& self, const std::string& dir, const DevShape& shape) {
-    const std::string program = shell_quoted(self) + " dev ";
-    const std::string where = " --dir " + shell_quoted(dir);
+    const std::string program = shell_word(self) + " dev ";
+    const std::string where = " --dir " + shell_word(dir);
     std::vector<Json> daemons;
     for (const DevDaemon& daemon : daemons_of(dir, shape)) {
         daemons.push_back({{"name", daemon.name},

@@ -12,6 +12,7 @@
 #include "common/auth/key_file.h"
 #include "common/base/text.h"
 #include "common/env/daemon.h"
+#include "common/env/whole_file.h"
 
 namespace lumeofs::cli {
 namespace {

@@ -3,6 +3,8 @@
 #include "common/base/text.h"
 
 #include <unistd.h>
+#include <utf8proc.h>
+
 #include <algorithm>
 #include <cstdio>
 #include <sstream>
@@ -23,6 +25,19 @@ std::string value_text(std::string_view key, const Json& value) {
     return format("{:.{}f} ms", value.real(), value.real() > 0 && value.real() < 10 ? 2 : 0);
 }
 
+// In columns of a terminal, whatever the locale. A byte that is not UTF-8 takes one.
+size_t display_width(std::string_view text) {
+    size_t width = 0;
+    while (!text.empty()) {
+        utf8proc_int32_t character = 0;
+        const auto* bytes = reinterpret_cast<const utf8proc_uint8_t*>(text.data());
+        const utf8proc_ssize_t length = utf8proc_iterate(bytes, std::ssize(text), &character);
+        width += length < 0 ? 1 : static_cast<size_t>(utf8proc_charwidth(character));
+        text.remove_prefix(length < 0 ? 1 : static_cast<size_t>(length));
+    }
+    return width;
+}
+
 }  // namespace
 
 void print(std::string_view text) {
@@ -38,13 +53,14 @@ std::string table_text(const Rows& rows) {
     std::vector<size_t> widths;
     for (const auto& row : rows) {
         widths.resize(std::max(widths.size(), row.size()));
-        for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
+        for (size_t i = 0; i < row.size(); ++i)
+            widths[i] = std::max(widths[i], display_width(row[i]));
     }
     std::string out;
     for (const auto& row : rows) {
         for (size_t i = 0; i < row.size(); ++i) {
             out += row[i];
-            if (i + 1 < row.size()) out.append(widths[i] - row[i].size() + 2, ' ');
+            if (i + 1 < row.size()) out.append(widths[i] - display_width(row[i]) + 2, ' ');
         }
         out += '\n';
     }

@@ -74,12 +74,12 @@ bool is_listening(const HostDaemon& daemon) {
 // The shell opens the log, so that the file is the daemon's.
 bool start_in_background(const HostDaemon& daemon) {
     if (is_listening(daemon)) return true;
-    const std::string line =
-        fmt::format("cd / && exec {} -config {} 2>>{}",
-                    shell_quoted(own_directory() + "/" + program_of(daemon.role)),
-                    shell_quoted(daemon.config_file),
-                    shell_quoted(daemon.log_file));
-    std::vector<std::string> words = {"sh", "-c", line};
+    std::vector<std::string> words = {"sh",
+                                      "-c",
+                                      R"(cd / && exec "$0" -config "$1" 2>>"$2")",
+                                      own_directory() + "/" + program_of(daemon.role),
+                                      daemon.config_file,
+                                      daemon.log_file};
     if (daemons_user()) {
         words.insert(
             words.begin(),

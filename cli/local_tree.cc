@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The FileTree of this host.
+#include <absl/strings/str_split.h>
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <linux/limits.h>
@@ -10,7 +11,6 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
-#include <sstream>
 
 #include "cli/file_tree.h"
 #include "common/base/inode_flags.h"
@@ -190,8 +190,9 @@ public:
         ssize_t size = llistxattr(entry.path.c_str(), buffer.data(), buffer.size());
         if (size < 0 && errno == EOPNOTSUPP) return values;
         LFS_TRY(system_status(size));
-        std::istringstream names(buffer.substr(0, static_cast<size_t>(size)));
-        for (std::string name; std::getline(names, name, '\0');) {
+        const std::vector<std::string> names =
+            absl::StrSplit(buffer.substr(0, static_cast<size_t>(size)), '\0', absl::SkipEmpty());
+        for (const std::string& name : names) {
             size = lgetxattr(entry.path.c_str(), name.c_str(), buffer.data(), buffer.size());
             if (size < 0 && (errno == ENODATA || errno == EOPNOTSUPP)) continue;
             LFS_TRY(system_status(size));

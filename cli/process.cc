@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/process.h"
 
+#include <absl/cleanup/cleanup.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -19,10 +19,10 @@
 #include <cstdlib>
 #include <cstring>
 
-extern char** environ;
-
 #include "common/base/text.h"
 #include "common/env/daemon.h"
+#include "common/env/subprocess.h"
+#include "common/env/whole_file.h"
 
 namespace lumeofs::cli {
 namespace {
@@ -35,7 +35,7 @@ Status failed(const std::string& what, int error) {
     return Status(Errc::io, what + ": " + std::strerror(error));
 }
 
-// The call above returns when the child has let go of our memory, which is a moment before the
+// posix_spawn returns when the child has let go of our memory, which is a moment before the
 // kernel shows the new program's arguments: `running_pid` must not take it for a stranger then.
 void await_arguments(pid_t pid) {
     const std::string file = "/proc/" + std::to_string(pid) + "/cmdline";
@@ -49,55 +49,38 @@ void await_arguments(pid_t pid) {
 // Reaps a child; true if `pid` was ours and has ended.
 bool reap(pid_t pid, int* status) { return waitpid(pid, status, WNOHANG) == pid; }
 
-// Unlike a pipe, it cannot block us when the program does not read.
-Result<int> memory_file(const std::string& text) {
-    const int fd = memfd_create("input", MFD_CLOEXEC);
-    if (fd >= 0 && pwrite(fd, text.data(), text.size(), 0) == std::ssize(text)) return fd;
-    const Status error = failed("cannot store a program's input", errno);
-    if (fd >= 0) close(fd);
-    return error;
+// Unlike a pipe, a memory file cannot block us when the program does not read.
+Result<pid_t> start_with_input(Subprocess child, const std::string& text) {
+    const int input = memfd_create("input", MFD_CLOEXEC);
+    if (input < 0) return failed("cannot store a program's input", errno);
+    const absl::Cleanup close_input = [input] { close(input); };
+    if (pwrite(input, text.data(), text.size(), 0) != std::ssize(text))
+        return failed("cannot store a program's input", errno);
+    child.descriptors = {{STDIN_FILENO, input}};
+    return start_subprocess(std::move(child));
+}
+
+Result<pid_t> start_with_log(Subprocess child, const std::string& log_file) {
+    const int input = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    if (input < 0) return failed("/dev/null", errno);
+    const absl::Cleanup close_input = [input] { close(input); };
+    const std::string path = log_file.empty() ? "/dev/null" : log_file;
+    const int log = open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    if (log < 0) return failed(path, errno);
+    const absl::Cleanup close_log = [log] { close(log); };
+    child.descriptors = {{STDIN_FILENO, input}, {STDOUT_FILENO, log}, {STDERR_FILENO, log}};
+    return start_subprocess(std::move(child));
 }
 
 }  // namespace
 
 Result<pid_t> start_program(const Program& program) {
-    std::vector<char*> arguments;
-    for (const std::string& argument : program.arguments) {
-        arguments.push_back(const_cast<char*>(argument.c_str()));
-    }
-    arguments.push_back(nullptr);
-    const std::string log = program.log_file.empty() ? "/dev/null" : program.log_file;
-    LFS_ASSIGN(const int input, program.input ? memory_file(*program.input) : Result<int>(-1));
-
-    posix_spawn_file_actions_t files;
-    posix_spawn_file_actions_init(&files);
-    if (program.input) {
-        posix_spawn_file_actions_adddup2(&files, input, 0);
-    } else {
-        posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
-        posix_spawn_file_actions_addopen(
-            &files, 1, log.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600);
-        posix_spawn_file_actions_adddup2(&files, 1, 2);
-    }
-    posix_spawn_file_actions_addclosefrom_np(&files, 3);
-    if (program.is_daemon) posix_spawn_file_actions_addchdir_np(&files, "/");
-    posix_spawnattr_t attributes;
-    posix_spawnattr_init(&attributes);
-    sigset_t none, all;
-    sigemptyset(&none);
-    sigfillset(&all);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setsigdefault(&attributes, &all);
-    posix_spawnattr_setflags(&attributes,
-                             POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-    pid_t pid = 0;
-    const int error =
-        posix_spawnp(&pid, arguments[0], &files, &attributes, arguments.data(), environ);
-    posix_spawn_file_actions_destroy(&files);
-    posix_spawnattr_destroy(&attributes);
-    if (input >= 0) close(input);
-    if (error != 0) return failed("cannot start " + program.arguments[0], error);
-    await_arguments(pid);
+    Subprocess child{.arguments = program.arguments,
+                     .directory = program.is_daemon ? "/" : "",
+                     .is_detached = true};
+    const Result<pid_t> pid = program.input ? start_with_input(std::move(child), *program.input)
+                                            : start_with_log(std::move(child), program.log_file);
+    if (pid) await_arguments(*pid);
     return pid;
 }
 
@@ -231,22 +214,6 @@ bool write_whole_file(const std::string& path, const std::string& text) {
     return good && std::rename(fresh.c_str(), path.c_str()) == 0;
 }
 
-Result<std::string> read_whole_file(const std::string& path, size_t size_max) {
-    FILE* file = std::fopen(path.c_str(), "re");
-    if (!file) return failed(path, errno);
-    std::string text;
-    char piece[65'536];
-    size_t count = 0;
-    while (text.size() <= size_max && (count = std::fread(piece, 1, sizeof piece, file)) > 0)
-        text.append(piece, count);
-    const bool bad = std::ferror(file) != 0;
-    std::fclose(file);
-    if (bad) return Status(Errc::io, "cannot read " + path);
-    if (text.size() > size_max)
-        return Status(Errc::inval, path + " has more than " + std::to_string(size_max) + " bytes");
-    return text;
-}
-
 Status make_directories(const std::string& path) {
     for (size_t at = 1; at <= path.size(); ++at) {
         if (at != path.size() && path[at] != '/') continue;
@@ -284,18 +251,6 @@ std::string tail_of(const std::string& path, size_t lines) {
         if ((*text)[at - 1] == '\n' && at != text->size() && ++seen == lines) break;
     }
     return text->substr(at);
-}
-
-std::string shell_quoted(const std::string& text) {
-    std::string out = "'";
-    for (const char c : text) {
-        if (c == '\'') {
-            out += "'\\''";
-        } else {
-            out += c;
-        }
-    }
-    return out + "'";
 }
 
 }  // namespace lumeofs::cli

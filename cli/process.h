@@ -57,13 +57,10 @@ std::string own_directory();
 // Errc::noent: `program` is not in that directory, with the ways to get it. `package` may be "".
 Status program_missing(const std::string& program, const std::string& package);
 bool write_whole_file(const std::string& path, const std::string& text);  // by rename
-Result<std::string> read_whole_file(const std::string& path, size_t size_max = SIZE_MAX);
 Status make_directories(const std::string& path);
 // True if something on this machine listens on that TCP port (any address).
 bool port_is_listened_on(uint16_t port);
 // The last lines of a text file, for people.
 std::string tail_of(const std::string& path, size_t lines);
-// For sh: '…' with care for quotes.
-std::string shell_quoted(const std::string& text);
 
 }  // namespace lumeofs::cli

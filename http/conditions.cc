@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "http/conditions.h"
 
-#include <array>
-#include <ctime>
+#include <absl/time/time.h>
+
+#include <algorithm>
 
 #include "common/base/text.h"
 
@@ -56,18 +57,16 @@ bool Conditions::permits_range(const Validators& now) const {
 }
 
 std::string http_date(int64_t seconds) {
-    const time_t time = seconds;
-    tm parts = {};
-    std::array<char, 64> text{};
-    gmtime_r(&time, &parts);
-    return {text.data(), std::strftime(text.data(), text.size(), kHttpDate, &parts)};
+    return absl::FormatTime(kHttpDate, absl::FromUnixSeconds(seconds), absl::UTCTimeZone());
 }
 
 std::optional<int64_t> parse_http_date(const std::string& text) {
     for (const char* layout : {kHttpDate, "%A, %d-%b-%y %H:%M:%S GMT", "%a %b %e %H:%M:%S %Y"}) {
-        tm parts = {};
-        const char* rest = strptime(text.c_str(), layout, &parts);
-        if (rest != nullptr && trim(rest).empty()) return timegm(&parts);
+        absl::Time time;
+        if (!absl::ParseTime(layout, text, &time, nullptr)) continue;
+        // Abseil accepts the names of these two in any layout.
+        if (time != absl::InfinitePast() && time != absl::InfiniteFuture())
+            return absl::ToUnixSeconds(time);
     }
     return std::nullopt;
 }

@@ -97,9 +97,7 @@ Status create(Line& line, const Settings& settings, Nanos every) {
     LFS_TRY(settings.write());
     const bool has_unit =
         settings.etc == auth::kKeyDirectory && access("/run/systemd/system", F_OK) == 0;
-    // Both sites know the name of the volume, so it is harmless for a shell.
-    const std::string start = "systemctl --quiet enable --now lumeofs-mirror@" + settings.volume;
-    const bool runs = has_unit && std::system(start.c_str()) == 0;
+    const bool runs = has_unit && settings.enable_unit();
     fmt::print(
         "this site and {} are mirrors\n   next: {}\n",
         line.away.name(),

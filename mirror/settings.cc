@@ -4,12 +4,15 @@
 #include <fmt/format.h>
 #include <pwd.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <fstream>
 
 #include "common/base/text.h"
 #include "common/config/addresses.h"
+#include "common/env/subprocess.h"
+#include "common/env/whole_file.h"
 
 namespace lumeofs::mirror {
 
@@ -31,15 +34,22 @@ Status Settings::read_home_key() {
     return {};
 }
 
+bool Settings::enable_unit() const {
+    const Result<pid_t> pid =
+        start_subprocess({{"systemctl", "--quiet", "enable", "--now", "lumeofs-mirror@" + volume}});
+    int status = 0;
+    return pid && waitpid(*pid, &status, 0) == *pid && status == 0;
+}
+
 Status Settings::read() {
-    std::string text;
-    if (!std::getline(std::ifstream(file("sites")), text, '\0')) {
+    const Result<std::string> text = read_whole_file(file("sites"));
+    if (!text) {
         return Status(
             Errc::config,
             file("sites") +
                 " is missing: run this on the host where `lumeofs mirror create` was run");
     }
-    const std::vector<std::string> sites = content_lines(text);
+    const std::vector<std::string> sites = content_lines(*text);
     if (sites.size() < 2)
         return Status(Errc::config, file("sites") + " must have one line of metads for each site");
     LFS_ASSIGN(home, parse_metads(sites[0]));

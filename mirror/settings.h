@@ -23,6 +23,7 @@ struct Settings {
     Status take(const std::string& own_metads, const std::string& token);
     Status write() const;
     std::string as_on_disk() const;  // it changes with any of the files
+    bool enable_unit() const;        // and starts it, with systemctl
 
 private:
     Status read_home_key();

@@ -11,7 +11,7 @@
 #include "common/base/words.h"
 #include "common/config/addresses.h"
 #include "common/env/daemon.h"
-#include "common/env/posix_file_system.h"
+#include "common/env/whole_file.h"
 #include "s3/cors.h"
 #include "s3/keys/credentials_file.h"
 #include "s3/protocol/encoding.h"
@@ -20,26 +20,21 @@ namespace lumeofs::s3 {
 namespace {
 
 constexpr uint64_t kBufferBytesPerKey = uint64_t{64} << 20;
+constexpr size_t kOptionFileBytesMax = size_t{64} * 1024;
 
 Status invalid_option(std::string_view option, std::string_view value, std::string_view expected) {
     return {Errc::config, fmt::format("{} must be {}, not '{}'", option, expected, excerpt(value))};
 }
 
-Result<std::string> read_small_file(const std::string& path) {
-    PosixFileSystem files;
-    LFS_ASSIGN(const Bytes bytes, read_file(files, path, 64 * 1024));
-    return std::string(as_text(bytes));
-}
-
 Result<std::vector<std::string>> read_metads(const CommandLine& given) {
     if (given.has("--metads")) return parse_metads(given["--metads"]);
-    const Result<std::string> text = read_small_file("/etc/lumeofs/metads");
+    const Result<std::string> text = read_whole_file("/etc/lumeofs/metads", kOptionFileBytesMax);
     if (!text) return text.status().with_context("name the metadata servers with --metads");
     return parse_metads_file(*text);
 }
 
 Status read_credentials(const std::string& path, AccessKeys::Options* keys) {
-    LFS_ASSIGN(const std::string text, read_small_file(path));
+    LFS_ASSIGN(const std::string text, read_whole_file(path, kOptionFileBytesMax));
     struct stat file = {};
     if (stat(path.c_str(), &file) != 0 || (file.st_mode & S_IRWXO) != 0)
         return {Errc::config, "other users can access the secret: chmod 600 " + shell_word(path)};

@@ -2,6 +2,7 @@
 // `lumeofs certificate`: issues and installs the HTTPS certificate of a host. It needs no running
 // cluster, and restarts nothing: lumeofs-http follows the file.
 #include "common/auth/certificate.h"
+#include "common/env/whole_file.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -10,7 +11,6 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
-#include <sstream>
 
 #include "cli/host.h"
 #include "cli/ops/joining.h"
@@ -137,8 +137,7 @@ Result<Json> issue_for_host(Call& call) {
     }
     if (call["names"].is_null())
         names.insert(names.end(), earlier.names.begin(), earlier.names.end());
-    std::istringstream more(call["names"].text());
-    for (std::string name; std::getline(more, name, ',');) names.emplace_back(trim(name));
+    for (const std::string& name : list_items(call["names"])) names.push_back(name);
     if (names.empty()) return refuse_certificate("--print needs the other host's --names");
     std::ranges::sort(names);
     names.erase(std::unique(names.begin(), names.end()), names.end());

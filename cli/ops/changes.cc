@@ -9,6 +9,7 @@
 #include "cli/process.h"
 #include "common/base/quantities.h"
 #include "common/base/text.h"
+#include "common/env/whole_file.h"
 
 namespace lumeofs::cli {
 namespace {

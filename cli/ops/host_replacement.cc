@@ -20,6 +20,7 @@
 #include "common/auth/key_file.h"
 #include "common/base/text.h"
 #include "common/env/posix_file_system.h"
+#include "common/env/whole_file.h"
 #include "common/wire/frame.h"
 
 namespace lumeofs::cli {

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <sstream>
 
 #include "cli/ops/ops.h"
 #include "cli/process.h"
@@ -114,9 +113,8 @@ Status HostRetirement::make_plan() {
         return Status(Errc::inval, "the keys of a stolen host cannot be kept");
     LFS_TRY(read_inventory());
     LFS_ASSIGN(const std::set<std::string> names, find_names());
-    std::set<std::string> keys;
-    std::istringstream list(typed_["revoke"].text());
-    for (std::string key; std::getline(list, key, ',');) keys.emplace(trim(key));
+    const std::vector<std::string> revoked = list_items(typed_["revoke"]);
+    const std::set<std::string> keys(revoked.begin(), revoked.end());
     LFS_ASSIGN(plan_, plan_host_retirement(cluster_, names, keys, is_stolen()));
     if (!plan_.is_empty()) return ok_status();
     std::set<std::string> unnamed;

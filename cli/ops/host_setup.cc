@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include <filesystem>
-#include <sstream>
 
 #include "cli/dev_layout.h"
 #include "cli/host.h"
@@ -23,6 +22,7 @@
 #include "common/base/words.h"
 #include "common/config/addresses.h"
 #include "common/config/relaxed_json.h"
+#include "common/env/whole_file.h"
 #include "common/wire/frame.h"
 
 namespace lumeofs::cli {
@@ -169,8 +169,7 @@ std::vector<std::string> HostSetup::data_dirs(Role role) const {
     if (role == Role::metad || call_["disks"].is_null())
         return {format("{}/{}", kDataDirectory, role_name(role))};
     std::vector<std::string> dirs;
-    std::istringstream list(call_["disks"].text());
-    for (std::string disk; std::getline(list, disk, ',');)
+    for (const std::string& disk : list_items(call_["disks"]))
         dirs.push_back(absolute_path(disk) + "/lumeofs");
     return dirs;
 }

@@ -6,6 +6,7 @@
 #include "cli/process.h"
 #include "common/auth/key_file.h"
 #include "common/base/text.h"
+#include "common/env/whole_file.h"
 
 namespace lumeofs::cli {
 namespace {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What is wrong: status, explain, events, mute, clients; and the API as it is.
+#include <absl/strings/ascii.h>
 #include <unistd.h>
 
 #include "cli/dev_advice.h"
@@ -239,8 +240,7 @@ int show_status(Call& call) {
 }
 
 int explain(Call& call) {
-    std::string code = call["code"].text();
-    for (char& c : code) c = static_cast<char>(std::toupper(c));
+    const std::string code = absl::AsciiStrToUpper(call["code"].text());
     std::vector<Json> kinds;
     std::vector<ProblemKind> known(std::begin(kProblemKinds), std::end(kProblemKinds));
     known.insert(known.end(), std::begin(kDoctorProblemKinds), std::end(kDoctorProblemKinds));

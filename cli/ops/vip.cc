@@ -16,6 +16,7 @@
 #include "common/config/json_config.h"
 #include "common/config/relaxed_json.h"
 #include "common/env/own_addresses.h"
+#include "common/env/whole_file.h"
 
 namespace lumeofs::cli {
 namespace {

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/admin/figures.h"
 
+#include <absl/strings/ascii.h>
+
 #include <cctype>
 
+#include "common/base/absl_view.h"
 #include "common/base/release.h"
 #include "common/base/words.h"
 
@@ -10,11 +13,7 @@ namespace lumeofs {
 namespace {
 
 // Messages are named "SetAttr", people know "setattr".
-std::string operation_name(std::string_view name) {
-    std::string lower(name);
-    for (char& c : lower) c = static_cast<char>(std::tolower(c));
-    return lower;
-}
+std::string operation_name(std::string_view name) { return absl::AsciiStrToLower(to_absl(name)); }
 
 Json parts_json(const TimeParts& parts) {
     return {{"queue_ms", as_ms(parts.queue)},

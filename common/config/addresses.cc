@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/config/addresses.h"
 
+#include <absl/strings/str_split.h>
 #include <arpa/inet.h>
 #include <fmt/format.h>
 
 #include <algorithm>
 
+#include "common/base/absl_view.h"
 #include "common/base/text.h"
 #include "common/base/words.h"
 
@@ -65,11 +67,9 @@ Result<std::string> parse_host(std::string_view text) {
 
 Result<std::vector<std::string>> parse_metads(std::string_view text) {
     std::vector<std::string> metads;
-    for (size_t at = 0; at <= text.size();) {
-        const size_t end = std::min(text.find(',', at), text.size());
-        LFS_ASSIGN(std::string one, parse_one(trim(text.substr(at, end - at))));
+    for (const absl::string_view item : absl::StrSplit(to_absl(text), ',')) {
+        LFS_ASSIGN(std::string one, parse_one(trim(from_absl(item))));
         metads.push_back(std::move(one));
-        at = end + 1;
     }
     return metads;
 }

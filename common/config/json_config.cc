@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/config/json_config.h"
 
+#include <absl/strings/match.h>
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cctype>
 #include <deque>
 #include <nlohmann/json.hpp>
 #include <numeric>
 #include <set>
 #include <utility>
+#include "common/base/absl_view.h"
 #include "common/base/quantities.h"
 #include "common/base/text.h"
 #include "common/base/words.h"
@@ -225,10 +226,9 @@ std::string JsonConfig::choice(std::string_view key,
     const Json* value = node_->ask(key);
     if (value == nullptr) return fallback;
     const std::string given = value->is_string() ? value->get<std::string>() : "";
-    const auto lower = [](unsigned char c) { return std::tolower(c); };
     std::string list;
     for (std::string_view one : allowed) {
-        if (value->is_string() && std::ranges::equal(given, one, {}, lower, lower))
+        if (value->is_string() && absl::EqualsIgnoreCase(given, to_absl(one)))
             return std::string(one);
         if (!list.empty()) list += ", ";
         list += fmt::format("\"{}\"", one);

@@ -6,7 +6,6 @@
 #include <netinet/in.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -19,6 +18,7 @@
 #include "common/base/words.h"
 #include "common/env/daemon.h"
 #include "common/env/file_system.h"
+#include "common/env/subprocess.h"
 
 namespace lumeofs {
 namespace {
@@ -125,20 +125,14 @@ void HttpCompanion::spawn() {
     const std::string line = (given_key_ = key()) + "\n";
     if (write(ends[1], line.data(), line.size()) < 0)
         LFS_LOG(warn, "cannot pass the key to lumeofs-http");
-    posix_spawn_file_actions_t files;
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_adddup2(&files, ends[0], STDIN_FILENO);
+    Subprocess child{arguments_, {{STDIN_FILENO, ends[0]}}};
     int next = kFirstSocket;
-    for (int socket : sockets_) posix_spawn_file_actions_adddup2(&files, socket, next++);
-    posix_spawn_file_actions_addclosefrom_np(&files, next);
-    std::vector<char*> words;
-    for (std::string& word : arguments_) words.push_back(word.data());
-    words.push_back(nullptr);
-    const int error = posix_spawn(&pid_, words[0], &files, nullptr, words.data(), environ);
-    posix_spawn_file_actions_destroy(&files);
+    for (int socket : sockets_) child.descriptors[next++] = socket;
+    const Result<pid_t> pid = start_subprocess(std::move(child));
     close(ends[0]);
     life_line_ = ends[1];
-    if (error != 0) return try_again(arguments_[0] + ": " + std::strerror(error));
+    if (!pid) return try_again(std::string(pid.status().text()));
+    pid_ = *pid;
     timer_.repeat(kSecond, [this] { look(); });
 }
 

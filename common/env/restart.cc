@@ -3,7 +3,6 @@
 
 #include <fcntl.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -15,6 +14,7 @@
 #include "common/base/limits.h"
 #include "common/base/log.h"
 #include "common/env/daemon.h"
+#include "common/env/subprocess.h"
 
 namespace lumeofs {
 namespace {
@@ -73,18 +73,10 @@ void run_installed(Loop& loop,
                    const OutputDone& done) {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0) return done(Status(Errc::io, "no pipe"));
-    posix_spawn_file_actions_t files;
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_adddup2(&files, ends[1], stream);
-    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
-    std::vector<char*> words = {restart_state.program.data()};
-    for (std::string& argument : arguments) words.push_back(argument.data());
-    words.push_back(nullptr);
-    int pid = 0;
-    const int error = posix_spawn(&pid, words[0], &files, nullptr, words.data(), environ);
-    posix_spawn_file_actions_destroy(&files);
+    arguments.insert(arguments.begin(), restart_state.program);
+    const Result<pid_t> pid = start_subprocess({std::move(arguments), {{stream, ends[1]}}});
     close(ends[1]);
-    if (error == 0) return await_output({loop, pid, ends[0], loop.now() + patience, done});
+    if (pid) return await_output({loop, *pid, ends[0], loop.now() + patience, done});
     close(ends[0]);
     done(no_program());
 }

@@ -2,17 +2,16 @@
 #include "csi/node/guard_processes.h"
 
 #include <poll.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <csignal>
-#include <cstring>
 #include <set>
 
 #include "common/admin/shared_mount.h"
 #include "common/base/log.h"
 #include "common/env/daemon.h"
+#include "common/env/subprocess.h"
 
 namespace lumeofs::csi {
 namespace {
@@ -27,18 +26,10 @@ constexpr unsigned kScansPerRestart = 10;
 Status GuardProcesses::start(const StagedVolume& volume, const char* role) {
     std::vector<std::string> words = volume.guard_arguments(role);
     words.insert(words.begin(), program_);
-    std::vector<char*> pointers(words.size() + 1);
-    for (size_t i = 0; i < words.size(); ++i) pointers[i] = words[i].data();
     const std::lock_guard lock(mutex_);
     if (is_stopping_) return {Errc::unavailable, "the node plugin is stopping"};
     if (running_.contains(volume.directory())) return {};
-    posix_spawn_file_actions_t files;
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
-    pid_t pid = 0;
-    const int error = posix_spawn(&pid, pointers[0], &files, nullptr, pointers.data(), environ);
-    posix_spawn_file_actions_destroy(&files);
-    if (error != 0) return {Errc::io, "cannot run " + program_ + ": " + std::strerror(error)};
+    LFS_ASSIGN(const pid_t pid, start_subprocess({std::move(words)}));
     running_[volume.directory()] = pid;
     return {};
 }

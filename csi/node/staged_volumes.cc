@@ -11,12 +11,12 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 
 #include "common/admin/json.h"
 #include "common/admin/shared_mount.h"
 #include "common/env/daemon.h"
 #include "common/env/file_age.h"
+#include "common/env/whole_file.h"
 #include "csi/node/host_mounts.h"
 
 namespace lumeofs::csi {
@@ -94,9 +94,8 @@ std::string StagedVolume::id() const {
 }
 
 std::string StagedVolume::read(const char* name) const {
-    std::ostringstream text;
-    text << std::ifstream(directory_ + "/" + name).rdbuf();
-    return text.str();
+    const Result<std::string> text = read_whole_file(directory_ + "/" + name);
+    return text ? *text : "";
 }
 
 MountRequest StagedVolume::request() const {

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "csi/rpc/requests.h"
 
+#include <absl/strings/match.h>
 #include <fmt/format.h>
 
 #include <algorithm>
 
+#include "common/base/absl_view.h"
 #include "common/base/text.h"
 
 namespace lumeofs::csi {
@@ -38,11 +40,8 @@ Status check_capability(const v1::VolumeCapability& capability) {
 }
 
 Result<bool> parse_boolean(std::string_view field, std::string_view text) {
-    const auto is = [text](std::string_view word) {
-        return std::ranges::equal(
-            text, word, [](unsigned char c, char lower) { return std::tolower(c) == lower; });
-    };
-    if (is("true") || is("false")) return is("true");
+    if (absl::EqualsIgnoreCase(to_absl(text), "true")) return true;
+    if (absl::EqualsIgnoreCase(to_absl(text), "false")) return false;
     return Status(Errc::inval,
                   fmt::format("{} must be true or false, not '{}'", field, excerpt(text)));
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "s3/calls/form_policy.h"
 
+#include <absl/time/time.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -20,15 +21,11 @@ Status invalid_policy(const std::string& cause) {
 }
 
 // 2027-01-31T12:00:00Z, with or without a fraction.
-std::optional<int64_t> parse_expiration(std::string text) {
-    constexpr size_t kSecondsEnd = 19;
-    if (text.size() <= kSecondsEnd || text.back() != 'Z') return std::nullopt;
-    const std::string fraction = text.substr(kSecondsEnd, text.size() - kSecondsEnd - 1);
-    if (!fraction.empty() && (fraction[0] != '.' || !parse_unsigned(fraction.substr(1))))
+std::optional<int64_t> parse_expiration(const std::string& text) {
+    absl::Time time;
+    if (!text.ends_with('Z') || !absl::ParseTime(absl::RFC3339_full, text, &time, nullptr))
         return std::nullopt;
-    text.resize(kSecondsEnd);
-    std::erase_if(text, [](char one) { return one == '-' || one == ':'; });
-    return parse_amz_time(text + "Z");
+    return absl::ToUnixSeconds(time);
 }
 
 // A checksum can only make the upload fail.

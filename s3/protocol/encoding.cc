@@ -1,39 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "s3/protocol/encoding.h"
 
-#include <openssl/evp.h>
+#include <absl/strings/ascii.h>
+#include <absl/strings/escaping.h>
+#include <absl/strings/str_split.h>
+#include <absl/time/time.h>
+#include <fmt/format.h>
 
-#include <array>
-#include <cctype>
+#include <algorithm>
 #include <charconv>
-#include <ctime>
 
-#include "common/base/bytes.h"
+#include "common/base/absl_view.h"
 
 namespace lumeofs::s3 {
 namespace {
 
-void append_hex(char byte, const char* digits, std::string* text) {
-    *text += digits[static_cast<uint8_t>(byte) / 16];
-    *text += digits[static_cast<uint8_t>(byte) % 16];
+std::string format_utc(const char* layout, int64_t seconds) {
+    return absl::FormatTime(layout, absl::FromUnixSeconds(seconds), absl::UTCTimeZone());
 }
-
-std::optional<char> leading_hex_byte(std::string_view text) {
-    const auto value = parse_unsigned(text.substr(0, 2), 16);
-    if (text.size() < 2 || !value) return std::nullopt;
-    return static_cast<char>(*value);
-}
-
-template <const char* Layout>
-std::string format_time(time_t seconds) {
-    tm parts = {};
-    std::array<char, 64> text{};
-    gmtime_r(&seconds, &parts);
-    return {text.data(), std::strftime(text.data(), text.size(), Layout, &parts)};
-}
-
-constexpr char kIsoLayout[] = "%Y-%m-%dT%H:%M:%S.000Z";
-constexpr char kAmzLayout[] = "%Y%m%dT%H%M%SZ";
 
 }  // namespace
 
@@ -41,11 +25,11 @@ std::string uri_encode(std::string_view bytes, UriPart part) {
     const std::string_view kept = part == UriPart::path ? "-._~/" : "-._~";
     std::string text;
     for (const char byte : bytes) {
-        if (std::isalnum(static_cast<uint8_t>(byte)) != 0 || kept.find(byte) != kept.npos) {
+        const auto code = static_cast<uint8_t>(byte);
+        if (absl::ascii_isalnum(code) || kept.find(byte) != kept.npos) {
             text += byte;
         } else {
-            text += '%';
-            append_hex(byte, "0123456789ABCDEF", &text);
+            text += fmt::format("%{:02X}", code);
         }
     }
     return text;
@@ -58,46 +42,29 @@ std::optional<std::string> uri_decode(std::string_view text, UriPart part) {
             bytes += text[at] == '+' && part == UriPart::query ? ' ' : text[at];
             continue;
         }
-        const std::optional<char> byte = leading_hex_byte(text.substr(at + 1));
-        if (!byte) return std::nullopt;
+        const std::optional<std::string> byte = from_hex(text.substr(at + 1, 2));
+        if (!byte || byte->empty()) return std::nullopt;
         bytes += *byte;
         at += 2;
     }
     return bytes;
 }
 
-std::string to_hex(std::string_view bytes) {
-    std::string text;
-    for (const char byte : bytes) append_hex(byte, "0123456789abcdef", &text);
-    return text;
-}
+std::string to_hex(std::string_view bytes) { return absl::BytesToHexString(to_absl(bytes)); }
 
 std::optional<std::string> from_hex(std::string_view text) {
-    std::string bytes;
-    for (; !text.empty(); text.remove_prefix(2)) {
-        const std::optional<char> byte = leading_hex_byte(text);
-        if (!byte) return std::nullopt;
-        bytes += *byte;
-    }
-    return bytes;
+    if (text.size() % 2 != 0 || !std::ranges::all_of(text, absl::ascii_isxdigit))
+        return std::nullopt;
+    return absl::HexStringToBytes(to_absl(text));
 }
 
-std::string to_base64(std::string_view bytes) {
-    Bytes text(bytes.size() / 3 * 4 + 5);
-    const int size =
-        EVP_EncodeBlock(text.data(), as_view(bytes).data(), static_cast<int>(bytes.size()));
-    return {text.begin(), text.begin() + size};
-}
+std::string to_base64(std::string_view bytes) { return absl::Base64Escape(to_absl(bytes)); }
 
+// Only the canonical form: Abseil also accepts white space and missing padding.
 std::optional<std::string> from_base64(std::string_view text) {
-    const std::string terminated(text);  // OpenSSL looks one byte ahead
-    Bytes buffer(text.size() + 3);
-    const int padding = text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0;
-    const int size =
-        EVP_DecodeBlock(buffer.data(), as_view(terminated).data(), static_cast<int>(text.size()));
-    if (size < padding) return std::nullopt;
-    std::string bytes(buffer.begin(), buffer.begin() + (size - padding));
-    if (to_base64(bytes) != text) return std::nullopt;
+    std::string bytes;
+    if (!absl::Base64Unescape(to_absl(text), &bytes) || to_base64(bytes) != text)
+        return std::nullopt;
     return bytes;
 }
 
@@ -109,22 +76,19 @@ std::optional<uint64_t> parse_unsigned(std::string_view digits, int base) {
     return value;
 }
 
-std::string iso_time(int64_t seconds) { return format_time<kIsoLayout>(seconds); }
+std::string iso_time(int64_t seconds) { return format_utc("%Y-%m-%dT%H:%M:%S.000Z", seconds); }
 
 std::optional<int64_t> parse_amz_time(std::string_view text) {
-    tm parts = {};
-    if (strptime(std::string(text).c_str(), kAmzLayout, &parts) == nullptr) return std::nullopt;
-    const int64_t seconds = timegm(&parts);
-    if (format_time<kAmzLayout>(seconds) != text) return std::nullopt;
+    constexpr const char* kLayout = "%E4Y%m%dT%H%M%SZ";
+    absl::Time time;
+    if (!absl::ParseTime(kLayout, to_absl(text), &time, nullptr)) return std::nullopt;
+    // Only the canonical form, and no infinite time.
+    const int64_t seconds = absl::ToUnixSeconds(time);
+    if (!text.ends_with('Z') || format_utc(kLayout, seconds) != text) return std::nullopt;
     return seconds;
 }
 
-std::string lower_case(std::string_view text) {
-    std::string lower(text);
-    for (char& letter : lower)
-        letter = static_cast<char>(std::tolower(static_cast<uint8_t>(letter)));
-    return lower;
-}
+std::string lower_case(std::string_view text) { return absl::AsciiStrToLower(to_absl(text)); }
 
 std::string_view without_quotes(std::string_view text) {
     const bool is_quoted = text.size() >= 2 && text.starts_with('"') && text.ends_with('"');
@@ -133,11 +97,9 @@ std::string_view without_quotes(std::string_view text) {
 
 std::vector<std::string_view> split(std::string_view text, char separator) {
     std::vector<std::string_view> items;
-    while (!text.empty()) {
-        const auto [item, rest] = cut(text, separator);
-        items.push_back(item);
-        text = rest;
-    }
+    for (const absl::string_view item : absl::StrSplit(to_absl(text), separator))
+        items.push_back(from_absl(item));
+    if (!items.empty() && items.back().empty()) items.pop_back();
     return items;
 }
 

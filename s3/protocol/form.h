@@ -3,6 +3,9 @@
 //
 // The part named `file` is passed on as it arrives. The fields before it are collected, and those
 // after it are ignored, as in S3. Everything but the file has at most kFormTextBytesMax.
+//
+// libmicrohttpd's post processor is no substitute: it loses names that are not quoted, finds no
+// part if a parameter follows the boundary, and refuses an epilogue. RFC 7578 allows all three.
 // Pure; thread-compatible.
 #pragma once
 

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "s3/store/content_types.h"
 
-#include <algorithm>
-#include <cctype>
+#include <absl/strings/match.h>
+
 #include <utility>
+
+#include "common/base/absl_view.h"
 
 namespace lumeofs::s3::store {
 namespace {
@@ -71,9 +73,8 @@ constexpr std::pair<std::string_view, std::string_view> kContentTypes[] = {
 std::string_view content_type_of(std::string_view name) {
     const size_t dot = name.rfind('.');
     if (dot == name.npos) return "";
-    const auto lower = [](unsigned char letter) { return std::tolower(letter); };
     for (const auto& [extension, type] : kContentTypes) {
-        if (std::ranges::equal(name.substr(dot + 1), extension, {}, lower)) return type;
+        if (absl::EqualsIgnoreCase(to_absl(name.substr(dot + 1)), to_absl(extension))) return type;
     }
     return "";
 }

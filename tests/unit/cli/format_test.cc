@@ -5,6 +5,12 @@
 
 namespace lumeofs::cli {
 
+TEST_CASE("a table aligns accented, combining and wide characters") {
+    CHECK(table_text(Rows{
+              {"abcde", "1"}, {"\u00e9\u00e9", "2"}, {"e\u0301", "3"}, {"\u6570\u636e", "4"}}) ==
+          "abcde  1\n\u00e9\u00e9     2\ne\u0301      3\n\u6570\u636e   4\n");
+}
+
 TEST_CASE("a table shows values by their keys, and lets no name steer the terminal") {
     const Json items =
         Json::parse(R"([{"free_bytes":2048,"file":{"path":"/a\u001b[2J\n"},"ok":true},{}])");
