@@ -1,9 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 lumeo_room(cli cli UNITS 2 LINKS lumeo_remote lumeo_prometheus lumeo_config)
 target_link_libraries(lumeo_cli PUBLIC lumeo_backup)
-# CLI11 tells of a wrong command line by an exception.
-set_source_files_properties(arguments.cc PROPERTIES COMPILE_OPTIONS -fexceptions
-    SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
 add_executable(lumeofs main.cc)
 target_link_libraries(lumeofs PRIVATE lumeo_cli)
 add_executable(lumeofs-embedded embedded/main.cc embedded/cluster.cc)

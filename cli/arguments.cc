@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/arguments.h"
 
-#include <CLI/CLI.hpp>
+#include <absl/strings/str_split.h>
+
 #include <algorithm>
 #include <cstdlib>
 
-#include <sstream>
+#include "cli/format.h"
 #include "cli/help_topics.h"
 #include "common/base/text.h"
 #include "common/base/version.h"
 #include "common/base/words.h"
 #include "common/config/addresses.h"
+#include "common/config/command_line.h"
 #include "common/env/daemon.h"
 
 namespace lumeofs::cli {
@@ -28,76 +30,111 @@ Parameter parameter_of(std::string spelled) {
     return {&*word, name, key, operand && !optional};
 }
 
-// CLI11 would split a name such as "[a,b]" into the operands a and b. No argument has a NUL.
-std::string shielded(const std::string& word) {
-    return word.starts_with('[') && word.ends_with(']') ? word + '\0' : word;
-}
-std::string unshielded(const std::string& word) { return word.substr(0, word.find('\0')); }
-
-void add_parameter(CLI::App& parser, const Parameter& parameter, Json& given) {
-    const std::string &name = parameter.name, &key = parameter.key;
-    const bool operand = parameter.is_operand();
-    if (parameter.is_flag()) {
-        parser.add_flag_callback(
-            key == "recursive" ? "-r,-R," + name : name,
-            [key, &given] { given.set(key, true); },
-            parameter.word->help);
-        return;
-    }
-    if (key == "more") {
-        const auto keep_all = [&given](const std::vector<std::string>& values) {
-            std::vector<Json> paths(values.size());
-            std::ranges::transform(values, paths.begin(), unshielded);
-            given.set("more", paths);
-        };
-        parser.add_option_function<std::vector<std::string>>(name, keep_all, parameter.word->help)
-            ->type_name("");
-        return;
-    }
-    const auto keep = [key, operand, &given](const std::string& value) {
-        given.set(key, unshielded(value));
-        if (operand && given["*"].is_null()) given.set("*", given[key]);
-    };
-    const std::string kind(operand ? "" : parameter.word->spelled.substr(name.size() + 1));
-    CLI::Option* option = parser.add_option_function<std::string>(name, keep, parameter.word->help);
-    option->type_name(kind)->required(parameter.is_required);
-    if (kind != "N" && kind != "PORT") return;
-    option->check([most = kind == "N" ? UINT32_MAX : UINT16_MAX](const std::string& value) {
-        if (parse_number(value).value_or(UINT64_MAX) <= most) return std::string();
-        return "a whole number up to " + std::to_string(most) + " is expected, not '" + value + "'";
-    });
+const Command* find_command(std::string_view name) {
+    const auto found = std::ranges::find(commands(), name, &Command::name);
+    return found == commands().end() ? nullptr : &*found;
 }
 
-// The command that was given is remembered; a command within a group before its group.
-void add_commands(CLI::App& app, Arguments* out) {
+// Its key in CommandLine::values.
+std::string parser_name(const Parameter& parameter) {
+    return parameter.key == "recursive" ? "-r,-R," + parameter.name : parameter.name;
+}
+
+std::string spelling_of(const Parameter& parameter) {
+    if (parameter.is_flag()) return parser_name(parameter);
+    if (!parameter.is_operand() || parameter.is_required)
+        return std::string(parameter.word->spelled);
+    return "[" + parameter.name + (parameter.key == "more" ? "]..." : "]");
+}
+
+// Only the group that is `named` is complete: all commands would take a third of a short run.
+CommandSyntax syntax_for(std::string_view named) {
+    CommandSyntax all{
+        .name = "lumeofs",
+        .summary = "Administer a LumeoFS cluster, work with its files, or run a local test cluster",
+        .version = project_version(),
+        .footer = "Run `lumeofs COMMAND --help` for options and examples."};
     for (const Command& command : commands()) {
         const size_t space = command.name.find(' ');
-        const bool grouped = space != std::string_view::npos;
-        CLI::App* group =
-            grouped ? app.get_subcommand(std::string(command.name.substr(0, space))) : &app;
-        const std::string name(grouped ? command.name.substr(space + 1) : command.name);
-        CLI::App* parser = group->add_subcommand(name, command.help);
-        parser->group(help_heading(command.name))->footer(help_examples(command.name));
-        // Only when it is named: the words of all commands would take a third of a short run.
-        parser->preparse_callback([=, &command](size_t) {
-            for (const Parameter& one : parameters_of(command))
-                add_parameter(*parser, one, out->given);
-        });
-        if (command.run == nullptr) parser->require_subcommand(1);
-        parser->callback([out, &command] {
-            if (out->command == nullptr) out->command = &command;
-        });
+        const bool is_grouped = space != std::string_view::npos;
+        const bool is_named = command.name.substr(0, space) == named;
+        if (is_grouped && !is_named) continue;
+        CommandSyntax one{.name = std::string(command.name.substr(is_grouped ? space + 1 : 0)),
+                          .summary = command.help,
+                          .runs_alone = command.run != nullptr,
+                          .heading = help_heading(command.name)};
+        if (is_named) {
+            one.footer = help_examples(command.name);
+            for (const Parameter& parameter : parameters_of(command))
+                one.options.push_back({spelling_of(parameter), parameter.word->help});
+        }
+        (is_grouped ? all.commands.back() : all).commands.push_back(std::move(one));
     }
+    return all;
 }
 
-// The error for a word that is not a subcommand of `parser`; empty if the mistake is another one.
-std::string unknown_subcommand(const CLI::App& parser) {
-    const std::vector<std::string> extra = parser.remaining();
-    if (extra.empty() || extra[0].starts_with('-')) return "";
-    std::string known;
-    for (const CLI::App* one : parser.get_subcommands({}))
-        known.append(known.empty() ? "" : ", ").append(one->get_name());
-    return known.empty() ? "" : "unknown command '" + extra[0] + "'; try " + known;
+Status check_number(const Parameter& parameter, const std::string& value) {
+    const std::string_view spelled = parameter.word->spelled;
+    if (!spelled.ends_with("=N") && !spelled.ends_with("=PORT")) return ok_status();
+    const uint64_t most = spelled.ends_with("=N") ? UINT32_MAX : UINT16_MAX;
+    if (parse_number(value).value_or(UINT64_MAX) <= most) return ok_status();
+    return Status(
+        Errc::inval,
+        format("{}: a whole number up to {} is expected, not '{}'", parameter.name, most, value));
+}
+
+Status take_values(const Command& command, const CommandLine& line, Json* given) {
+    for (const Parameter& parameter : parameters_of(command)) {
+        const std::vector<std::string> values = line.all(parser_name(parameter));
+        if (values.empty()) continue;
+        if (parameter.is_flag()) {
+            given->set(parameter.key, true);
+        } else if (parameter.key == "more") {
+            given->set(parameter.key, std::vector<Json>(values.begin(), values.end()));
+        } else if (values.size() > 1) {
+            return Status(Errc::inval, parameter.name + " is given more than once");
+        } else {
+            LFS_TRY(check_number(parameter, values[0]));
+            given->set(parameter.key, values[0]);
+            if (parameter.is_operand() && (*given)["*"].is_null()) given->set("*", values[0]);
+        }
+    }
+    return ok_status();
+}
+
+Arguments usage_error(const std::string& text) {
+    return {kExitUsage, "lumeofs: " + escape_controls(text) + "\n", nullptr, {}, {}};
+}
+
+Arguments parse_words(std::vector<std::string> args) {
+    if (args.size() > 1 && args[0] == "--json") {  // it belongs to the command
+        args.erase(args.begin());
+        args.insert(std::ranges::find(args, "--"), "--json");
+    }
+    const std::string first = args.empty() ? "--" : args[0];
+    if (first == "--dir" || first == "--metads" || first == "--key") {
+        return usage_error(format(
+            "{0} must follow the command: lumeofs status {0} … (see lumeofs --help)", first));
+    }
+    const auto is_operand = [](const std::string& word) { return !word.starts_with('-'); };
+    const auto named = std::ranges::find_if(args, is_operand);
+    const std::string name = named == args.end() ? "" : *named;
+    const Command* group = name.find(' ') == name.npos ? find_command(name) : nullptr;
+    if (group == nullptr && is_operand(first))
+        return usage_error(format("unknown command '{}'{}", name, command_advice(name)));
+
+    const CommandLine line = parse_command_line(syntax_for(name), args);
+    if (line.exit_status > kExitOk) return usage_error(line.text);
+    Arguments out{line.exit_status, line.text, nullptr, {}, {}};
+    if (line.exit_status == kExitOk) return out;
+    out.command = find_command(line.command);
+    // An option of a group may stand before its subcommand.
+    for (const Command* command : {out.command, group}) {
+        const Status taken = take_values(*command, line, &out.given);
+        if (!taken.is_ok())
+            return usage_error(format("{} (see lumeofs {} --help)", taken.text(), line.command));
+    }
+    return out;
 }
 
 }  // namespace
@@ -106,8 +143,8 @@ std::vector<Parameter> parameters_of(const Command& command) {
     std::vector<Parameter> all;
     if (command.run == nullptr) return all;
     const auto add = [&all](const char* list) {
-        std::istringstream takes(list);
-        for (std::string word; takes >> word;) all.push_back(parameter_of(word));
+        for (const absl::string_view word : absl::StrSplit(list, ' ', absl::SkipEmpty()))
+            all.push_back(parameter_of(std::string(word)));
     };
     add(command.takes);
     if (std::ranges::any_of(all, [](const Parameter& one) { return one.word->is_path; }))
@@ -135,58 +172,19 @@ std::string command_line(const Command& command, const Json& given) {
 }
 
 Arguments parse_arguments(const std::vector<std::string>& args) {
-    Arguments out;
-    CLI::App app("Administer a LumeoFS cluster, work with its files, or run a local test cluster",
-                 "lumeofs");
-    app.set_version_flag("--version", std::string("lumeofs ") + project_version());
-    app.require_subcommand(1);
-    add_commands(app, &out);
-    app.footer("Run `lumeofs COMMAND --help` for options and examples.");
-    std::vector<std::string> reversed(args.rbegin(), args.rend());  // as CLI11 wants it
-    if (args.size() > 1 && args[0] == "--json") {                   // it belongs to the command
-        reversed.pop_back();
-        const auto dashes = std::ranges::find(reversed, "--");
-        reversed.insert(dashes == reversed.end() ? reversed.begin() : dashes + 1, "--json");
-    }
-    std::ranges::transform(reversed, reversed.begin(), shielded);
-    try {
-        app.parse(reversed);
-    } catch (const CLI::CallForVersion& asked) {
-        out.exit_status = kExitOk;
-        out.text = std::string(asked.what()) + "\n";
-    } catch (const CLI::Success&) {
-        out.exit_status = kExitOk;
-        out.text = app.help();
-    } catch (const CLI::ParseError& error) {
-        const bool unknown =
-            !args.empty() && args[0][0] != '-' &&
-            app.get_subcommands([&](CLI::App* one) { return one->check_name(args[0]); }).empty();
-        const bool early = !args.empty() && (args[0] == "--dir" || args[0] == "--metads");
-        std::string what = unknown ? "unknown command '" + args[0] + "'" : error.what();
-        if (early) what = args[0] + " must follow the command: lumeofs status " + args[0] + " …";
-        out.exit_status = kExitUsage;
-        std::string reached;
-        for (const CLI::App* at = &app; !at->get_subcommands().empty();) {
-            at = at->get_subcommands()[0];
-            reached += " " + at->get_name();
-            if (const std::string hint = unknown_subcommand(*at); !hint.empty()) what = hint;
-        }
-        out.text = "lumeofs: " + escape_controls(what) + " (see lumeofs" + reached + " --help)\n";
-    }
+    Arguments out = parse_words(args);
     if (out.exit_status >= 0 || out.command->is_local()) return out;
     std::string metads = out.given["metads"].text();
     if (metads.empty() && out.given["dir"].is_null()) {
         if (const char* known = std::getenv("LUMEOFS_METADS")) metads = known;
     }
     if (metads.empty()) return out;
-    if (const auto parsed = parse_metads(metads)) {
-        out.metads = *parsed;
-    } else {
-        out.exit_status = kExitUsage;
-        out.text = "lumeofs: --metads '" + escape_controls(metads) +
-                   "': " + std::string(parsed.status().text()) +
-                   "; HOST:PORT,HOST:PORT… is expected\n";
+    const auto parsed = parse_metads(metads);
+    if (!parsed) {
+        return usage_error(format(
+            "--metads '{}': {}; HOST:PORT,HOST:PORT… is expected", metads, parsed.status().text()));
     }
+    out.metads = *parsed;
     return out;
 }
 

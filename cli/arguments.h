@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The command line as plain values. CLI11 reports errors by exceptions: they end here as one line
-// and exit status 64. Pure but for the environment variable LUMEOFS_METADS.
+// The command line of `lumeofs` as plain values. An error is one line, with exit status 64.
+// Pure but for the environment variable LUMEOFS_METADS.
 #pragma once
 
 #include <string>

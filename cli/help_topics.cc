@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/help_topics.h"
 
+#include <fmt/format.h>
+
+#include "cli/commands.h"
+#include "common/config/nearest_name.h"
+
 namespace lumeofs::cli {
 namespace {
 
@@ -85,6 +90,36 @@ constexpr std::string_view kExamples[] = {
     "dev up --chunkds 4",
 };
 
+// The names that other tools have for a command.
+constexpr std::pair<std::string_view, std::string_view> kSynonyms[] = {
+    {"cp", "clone"},
+    {"df", "status"},
+    {"du", "dirstat"},
+    {"fsck", "verify"},
+    {"get", "download"},
+    {"health", "status"},
+    {"help", "--help"},
+    {"list", "ls"},
+    {"put", "upload"},
+    {"stat", "file info"},
+    {"version", "--version"},
+};
+
+std::vector<std::string_view> nearest_commands(std::string_view typed) {
+    for (const auto& [synonym, command] : kSynonyms) {
+        if (synonym == typed) return {command};
+    }
+    std::vector<std::string_view> names, lacking_group;
+    for (const Command& command : commands()) {
+        names.push_back(command.name);
+        if (command.name.ends_with(" " + std::string(typed))) lacking_group.push_back(command.name);
+    }
+    if (!lacking_group.empty()) return lacking_group;
+    const std::string_view nearest = nearest_name(typed, names);
+    if (nearest.empty()) return {};
+    return {nearest};
+}
+
 }  // namespace
 
 std::string help_heading(std::string_view command) {
@@ -105,6 +140,12 @@ std::string help_examples(std::string_view command) {
         if (example.starts_with(prefix)) lines.append("\n  lumeofs ").append(example);
     }
     return lines.empty() ? lines : "Examples:" + lines;
+}
+
+std::string command_advice(std::string_view typed) {
+    const std::vector<std::string_view> nearest = nearest_commands(typed);
+    if (nearest.empty()) return " (see lumeofs --help)";
+    return fmt::format("; did you mean `lumeofs {}`?", fmt::join(nearest, "` or `lumeofs "));
 }
 
 }  // namespace lumeofs::cli

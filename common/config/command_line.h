@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The command lines of the daemons and tools, parsed by CLI11. That library is slow to compile and
-// reports by exceptions, so both are confined to command_line.cc. Plain values.
+// The command lines of all programs, parsed by CLI11. That library is slow to compile and reports
+// by exceptions, so both are confined to command_line.cc. Plain values.
 //
 //     const CommandLine given = read_command_line(
 //         {"tool", "Does a job", {{"FILE", "Its input"}, {"--to=DIR", "Its output"}}}, argc, argv);
@@ -15,7 +15,8 @@
 namespace lumeofs {
 
 struct CommandOption {
-    // OPERAND, [OPERAND], --flag, --option=KIND, -o=KIND, or "-h,--help" for two names.
+    // OPERAND, [OPERAND], [OPERAND]... for several, --flag, --option=KIND, -o=KIND, or
+    // "-h,--help" for two names.
     // A long name with one dash, such as -config, is accepted with one or two.
     std::string spelling;
     std::string help = {};  // empty: not listed
@@ -27,12 +28,14 @@ struct CommandSyntax {
     std::string version = {};                  // for --version; empty: no such flag
     std::string footer = {};                   // of the help
     std::vector<CommandSyntax> commands = {};  // if there are any, one is required
+    bool runs_alone = false;                   // unless this is set
+    std::string heading = {};                  // under which the help of its parent lists it
 };
 
 struct CommandLine {
     int exit_status = -1;  // >= 0: nothing is to be run
     std::string text;      // then: the help, the version or the error
-    std::string command;
+    std::string command;   // "raft members"; after an error, as far as it was recognised
     // By the spelling without brackets and "=KIND". Any option may be repeated.
     std::map<std::string, std::vector<std::string>> values;
 

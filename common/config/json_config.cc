@@ -2,12 +2,12 @@
 #include "common/config/json_config.h"
 
 #include <absl/strings/match.h>
+#include <absl/strings/str_join.h>
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <deque>
 #include <nlohmann/json.hpp>
-#include <numeric>
 #include <set>
 #include <utility>
 #include "common/base/absl_view.h"
@@ -15,6 +15,7 @@
 #include "common/base/text.h"
 #include "common/base/words.h"
 #include "common/config/addresses.h"
+#include "common/config/nearest_name.h"
 #include "common/config/relaxed_json.h"
 
 namespace lumeofs {
@@ -64,33 +65,11 @@ struct FirstError final : nlohmann::json_sax<Json> {
     }
 };
 
-// The number of letters to put in, leave out or change.
-size_t distance(std::string_view a, std::string_view b) {
-    std::vector<size_t> row(b.size() + 1);
-    std::iota(row.begin(), row.end(), size_t{0});
-    for (size_t i = 1; i <= a.size(); ++i) {
-        size_t corner = std::exchange(row[0], i);
-        for (size_t j = 1; j <= b.size(); ++j) {
-            const size_t changed = corner + (a[i - 1] == b[j - 1] ? 0 : 1);
-            corner = std::exchange(row[j], std::min({changed, row[j] + 1, row[j - 1] + 1}));
-        }
-    }
-    return row[b.size()];
-}
-
 // The key that may have been meant, else all keys.
 std::string advice(std::string_view key, const std::set<std::string, std::less<>>& known) {
-    const std::string* nearest = nullptr;
-    size_t least = std::max<size_t>(2, key.size() / 3) + 1;
-    std::string all;
-    for (const std::string& one : known) {
-        all += (all.empty() ? "" : ", ") + one;
-        const size_t far = distance(key, one);
-        if (far >= least) continue;
-        least = far;
-        nearest = &one;
-    }
-    return nearest ? fmt::format("did you mean \"{}\"?", *nearest) : "valid keys are: " + all;
+    const std::string_view nearest = nearest_name(key, {known.begin(), known.end()});
+    return nearest.empty() ? "valid keys are: " + absl::StrJoin(known, ", ")
+                           : fmt::format("did you mean \"{}\"?", nearest);
 }
 
 std::string whole_number(std::string_view unit, uint64_t low, uint64_t high) {

@@ -57,6 +57,33 @@ TEST_CASE("an unknown subcommand is named, with the valid ones") {
               .text.starts_with("lumeofs: unknown command 'begin'; try up, "));
 }
 
+TEST_CASE("an unknown command names the nearest one") {
+    const std::pair<std::string, std::string> cases[] = {
+        {"du", "dirstat"},
+        {"fsck", "verify"},
+        {"help", "--help"},
+        {"stauts", "status"},
+        {"snapshots", "snapshot"},
+        {"restore", "trash restore` or `lumeofs backup restore"}};
+    for (const auto& [typed, meant] : cases) {
+        const Arguments parsed = parse_arguments({typed, "/dir"});
+        CHECK(parsed.exit_status == 64);
+        CHECK(parsed.text ==
+              "lumeofs: unknown command '" + typed + "'; did you mean `lumeofs " + meant + "`?\n");
+    }
+    for (const std::string typed : {"nonsense", "xy", ""})
+        CHECK(parse_arguments({typed}).text.ends_with("'" + typed + "' (see lumeofs --help)\n"));
+}
+
+TEST_CASE("operands keep their brackets, and may be named like commands") {
+    const Json given = parse_arguments({"rm", "-r", "[a,b]", "--", "[c,d]", "status", "-x"}).given;
+    CHECK(given["recursive"].flag());
+    CHECK(given["remote"].text() == "[a,b]");
+    CHECK(given["more"].compact() == R"(["[c,d]","status","-x"])");
+    CHECK(parse_arguments({"trash", "list", "time"}).given["remote"].text() == "time");
+    CHECK(parse_arguments({"raft", "--volume", "v", "transfer"}).given["volume"].text() == "v");
+}
+
 TEST_CASE("a command with its options") {
     const Arguments up = parse_arguments({"dev", "up", "--chunkds", "5", "--dir", "/x"});
     CHECK(up.exit_status == -1);
@@ -89,6 +116,7 @@ TEST_CASE("wrong arguments give one line and status 64") {
                                                          {"dev", "start"},
                                                          {"raft", "readmit"},
                                                          {"upload"},
+                                                         {"ls", "--volume", "a", "--volume", "b"},
                                                          {"status", "--metads", "h:0"}};
     for (const auto& args : wrong) {
         const Arguments out = parse_arguments(args);
