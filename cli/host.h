@@ -18,6 +18,9 @@ inline constexpr std::string_view kDataDirectory = "/var/lib/lumeofs";
 inline constexpr std::string_view kBackupDirectory = "/var/backups/lumeofs";
 inline constexpr std::string_view kLogDirectory = "/var/log/lumeofs";
 
+// A directory of --disks is not ours, so it gets one that is.
+inline std::string data_directory_on(const std::string& disk) { return disk + "/lumeofs"; }
+
 // The only one besides loopback; of several, the one from which `peer` (HOST:PORT, or "") is
 // reached.
 Result<std::string> own_address(const std::string& peer);

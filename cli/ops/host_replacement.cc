@@ -1,12 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // `lumeofs host replace`: runs on a new host, gives it the servers of an old one, and retires that.
-//
-// The new servers join first, so redundancy never drops. Only if this host has taken the address of
-// the old one, which must then be lost, are the old servers removed first. A stolen host is locked
-// out before all else, so that no failure of the setup leaves its keys valid.
-//
-// The cluster forgets what the old host ran, so a journal on this host records that, and each
-// finished step. Every step can be repeated. Blocking; single-thread: main.
+// replacement_journal.h decides the steps. Blocking; single-thread: main.
 #include <unistd.h>
 
 #include <algorithm>
@@ -15,10 +9,11 @@
 #include "cli/ops/host_retirement.h"
 #include "cli/ops/joining.h"
 #include "cli/ops/ops.h"
-#include "cli/process.h"
+#include "cli/ops/replacement_journal.h"
 #include "common/auth/certificate.h"
 #include "common/auth/key_file.h"
 #include "common/base/text.h"
+#include "common/env/mount_table.h"
 #include "common/env/posix_file_system.h"
 #include "common/env/whole_file.h"
 #include "common/wire/frame.h"
@@ -33,18 +28,15 @@ constexpr const char* kTokenCommand =
 bool holds_key_of(Role role) { return !check_absent(auth::key_file_of(role)).is_ok(); }
 bool holds_server_key() { return holds_key_of(Role::metad) || holds_key_of(Role::chunkd); }
 
-// As for --disks; "" if they are unknown, or the default directory.
-std::string disks_of(const std::vector<Json>& chunkds) {
-    std::vector<std::string> all;
+// Without the default one. A chunkd reports the store that it keeps in each data directory.
+std::vector<std::string> data_dirs_of(const std::vector<Json>& chunkds) {
+    std::vector<std::string> dirs;
     for (const Json& node : chunkds) {
-        for (const Json& disk : node["disks"].items()) {
-            std::string path = disk["path"].text();
-            if (path.ends_with("/store")) path.resize(path.rfind('/'));  // below the data directory
-            if (path == format("{}/chunkd", kDataDirectory)) continue;
-            all.push_back(path.ends_with("/lumeofs") ? path.substr(0, path.rfind('/')) : path);
-        }
+        for (const Json& disk : node["disks"].items())
+            dirs.push_back(parent_dir(disk["path"].text()));
     }
-    return format("{}", fmt::join(all, ","));
+    std::erase(dirs, format("{}/chunkd", kDataDirectory));
+    return dirs;
 }
 
 bool hosts_a_volume(const ClusterInventory& cluster, const std::string& metad) {
@@ -69,28 +61,28 @@ public:
     }
 
 private:
+    using Step = ReplacementStep;
+    using Metad = ReplacementJournal::Metad;
+
     Status read_journal();
     Status read_token();
     Status connect();
     Status begin_journal();
-    std::vector<Json> setup_steps() const;
     Status save_journal() const;
-    Status once(const char* step, const std::function<Status()>& work);
+    std::vector<Json> describe(Step step) const;
+    Status perform(Step step);
     Result<Json> order(const ApiRequest& request);
+    std::vector<std::string> data_dirs() const;
     Status join_as(Role role);
     Status install_certificate();
+    Status host_volumes();
     Status retire_old_host(Status (HostRetirement::*part)());
 
-    bool noted(const char* key) const { return journal_[key].flag(); }
-    bool is_stolen() const { return typed_["stolen"].flag() || noted("stolen"); }
-    std::string disks() const {
-        if (!typed_["disks"].is_null() || typed_["anyway"].flag()) return typed_["disks"].text();
-        return journal_["old_disks"].text();
-    }
-    bool rotates() const { return is_stolen() && noted("metad"); }
+    bool is_done(Step step) const { return journal_.done.contains(step); }
+    bool rotates() const { return journal_.is_stolen && journal_.metad != Metad::none; }
 
     Call& typed_;
-    Json journal_;
+    ReplacementJournal journal_;
     bool continues_ = false;
     std::optional<Invitation> token_;
     std::optional<Call> cluster_;
@@ -98,15 +90,24 @@ private:
 };
 
 Status HostReplacement::read_journal() {
+    const std::string host = typed_["host"].text();
+    journal_.host = journal_.typed_host = host;
     continues_ = !check_absent(kReplacementJournal).is_ok();
     if (!continues_) return ok_status();
     LFS_ASSIGN(const std::string text, read_whole_file(kReplacementJournal));
-    journal_ = Json::parse(text);
-    const std::string host = typed_["host"].text();
-    if (journal_["host"].text() == host || journal_["typed"].text() == host) return ok_status();
+    const Result<ReplacementJournal> read = ReplacementJournal::parse(text);
+    if (!read) {
+        return Status(Errc::conflict,
+                      format("{} is damaged, since {}: restore it, or finish with `lumeofs join` "
+                             "and `lumeofs host retire`",
+                             kReplacementJournal,
+                             read.status().text()));
+    }
+    journal_ = *read;
+    if (journal_.host == host || journal_.typed_host == host) return ok_status();
     return Status(Errc::conflict,
                   format("this host is replacing '{}': repeat that command, or delete {}",
-                         journal_["host"].text(),
+                         journal_.host,
                          kReplacementJournal));
 }
 
@@ -126,20 +127,19 @@ Status HostReplacement::read_token() {
 
 // The cluster key of this host's new metad outlasts the token.
 Status HostReplacement::connect() {
-    const bool has_joined = noted("metad_joined");
+    const bool has_joined = is_done(Step::join_metad);
     const std::string file = has_joined ? auth::key_file_of(Role::metad)
                              : token_   ? ""
                                         : typed_.key_file();
     old_host_.reset();
-    Call& cluster =
-        cluster_.emplace(Json{{"host", journal_.is_null() ? typed_["host"] : journal_["host"]},
-                              {"key", file.empty() ? "none" : file},
-                              {"revoke", typed_["revoke"]},
-                              {"lost", typed_["lost"]},
-                              {"anyway", typed_["anyway"]},
-                              {"stolen", is_stolen()},
-                              {"keep_keys", !is_stolen()}},
-                         token_ ? token_->metads : typed_.metads());
+    Call& cluster = cluster_.emplace(Json{{"host", journal_.host},
+                                          {"key", file.empty() ? "none" : file},
+                                          {"revoke", typed_["revoke"]},
+                                          {"lost", typed_["lost"]},
+                                          {"anyway", typed_["anyway"]},
+                                          {"stolen", journal_.is_stolen},
+                                          {"keep_keys", !journal_.is_stolen}},
+                                     token_ ? token_->metads : typed_.metads());
     if (token_) cluster.use_key(token_->token);
     old_host_.emplace(cluster);
     return cluster.read_key();
@@ -165,73 +165,88 @@ Status HostReplacement::begin_journal() {
         return !metad.json["certificate_expiry_seconds"].is_null();
     };
     const auto metads = cluster_->admin().ask_all(plan.remaining_metads, {"GET", "/status"});
-    const bool is_learner = !plan.metads.empty() && !plan.loses_voter;
-    journal_ = {{"typed", typed_["host"]},
-                {"host", host},
-                {"metad", !plan.metads.empty()},
-                {"learner", is_learner},
-                {"hosts_volumes",
-                 is_learner && hosts_a_volume(old_host_->inventory(), plan.metads[0]["id"].text())},
-                {"chunkd", !plan.chunkds.empty()},
-                {"old_disks", disks_of(plan.chunkds)},
-                {"zone", plan.chunkds.empty() ? Json() : plan.chunkds[0]["zone"]},
-                {"https", std::ranges::any_of(metads, serves_https)},
-                {"same_address", !holds_server_key() && is_on_this_host(host + ":0")}};
+    journal_.host = host;
+    if (!plan.metads.empty()) journal_.metad = plan.loses_voter ? Metad::voter : Metad::learner;
+    journal_.hosts_volumes = journal_.metad == Metad::learner &&
+                             hosts_a_volume(old_host_->inventory(), plan.metads[0]["id"].text());
+    journal_.has_chunkd = !plan.chunkds.empty();
+    if (journal_.has_chunkd) journal_.zone = plan.chunkds[0]["zone"].text();
+    journal_.data_dirs = data_dirs_of(plan.chunkds);
+    journal_.serves_https = std::ranges::any_of(metads, serves_https);
+    journal_.has_same_address = !holds_server_key() && is_on_this_host(host + ":0");
     return ok_status();
-}
-
-std::vector<Json> HostReplacement::setup_steps() const {
-    std::vector<Json> all;
-    if (noted("https") && !noted("certificate_installed"))
-        all.emplace_back("give the new host an HTTPS certificate of the cluster's authority");
-    if (noted("chunkd") && !noted("chunkd_joined")) {
-        const std::string zone = journal_["zone"].text();
-        all.emplace_back(format("start a chunk server on the new host{}, with its data in {}",
-                                zone.empty() ? "" : " in the zone " + zone,
-                                disks().empty() ? std::string(kDataDirectory) : disks()));
-    }
-    if (noted("metad") && !noted("metad_joined")) {
-        all.emplace_back(format("start a {} metadata server on the new host",
-                                noted("learner") ? "non-voting" : "voting"));
-    }
-    return all;
 }
 
 Result<Json> HostReplacement::make_plan() {
     LFS_TRY(read_journal());
+    journal_.is_stolen |= typed_["stolen"].flag();
     LFS_TRY(read_token());
     LFS_TRY(connect());
-    if (!noted("removed")) {
+    if (!is_done(Step::retire)) {
         const Status planned = old_host_->make_plan();
         if (!continues_ || planned.code() != Errc::noent) LFS_TRY(planned);
     }
     if (!continues_) LFS_TRY(begin_journal());
-    if (is_stolen() && noted("removed") && !noted("locked_out")) {
+    if (journal_.is_stolen && is_done(Step::retire) && !is_done(Step::lock_out)) {
         return Status(Errc::conflict,
                       "the old host is removed already: finish without --stolen, then run `lumeofs "
                       "key rotate` and `lumeofs key retire --anyway`");
     }
+    for (const Json& key : old_host_->inventory().tokens) {
+        if (token_ && key["id"].number() == token_->token.id && key["name"].text() == "replace")
+            journal_.token_id = key["id"].text();
+    }
     Json plan = old_host_->describe();
-    std::vector<Json> steps = plan["steps"].items(), stops = plan["stops_working"].items();
-    const std::vector<Json> setup = setup_steps();
-    const auto place = noted("same_address") || is_stolen() ? steps.end() : steps.begin();
-    steps.insert(place, setup.begin(), setup.end());
-    if (noted("same_address")) {
-        const std::string address = journal_["host"].text() + ":";
+    std::vector<Json> steps, stops = plan["stops_working"].items();
+    for (const Step step : journal_.pending_steps())
+        std::ranges::copy(describe(step), std::back_inserter(steps));
+    if (journal_.has_same_address) {
+        const std::string address = journal_.host + ":";
         std::erase_if(stops, [&](const Json& line) { return line.text().starts_with(address); });
     }
-    if (noted("https") && !rotates()) {
+    if (journal_.serves_https && !rotates()) {
         stops.emplace_back(
             format("HTTPS to the new host, only for clients that trust your own authority{}: see "
                    "`lumeofs certificate`",
                    old_host_->key_generation() > 1 ? " or one from before a key rotation" : ""));
     }
-    for (const Json& key : old_host_->inventory().tokens) {
-        if (token_ && key["id"].number() == token_->token.id && key["name"].text() == "replace")
-            journal_.set("token", key["id"]);
-    }
-    if (!journal_["token"].is_null()) steps.emplace_back("revoke the key replace");
     return plan.merge({{"steps", steps}, {"stops_working", stops}, {"changes_keys", rotates()}});
+}
+
+std::vector<Json> HostReplacement::describe(Step step) const {
+    const auto line = [](const std::string& text) { return std::vector<Json>(1, text); };
+    switch (step) {
+        case Step::lock_out: return old_host_->access_steps();
+        case Step::install_certificate:
+            return line("give the new host an HTTPS certificate of the cluster's authority");
+        case Step::join_chunkd: {
+            const std::string dirs = format("{}", fmt::join(data_dirs(), ", "));
+            return line(format("start a chunk server on the new host{}, with its data in {}",
+                               journal_.zone.empty() ? "" : " in the zone " + journal_.zone,
+                               dirs.empty() ? std::string(kDataDirectory) : dirs));
+        }
+        case Step::join_metad:
+            return line(format("start a {} metadata server on the new host",
+                               journal_.metad == Metad::learner ? "non-voting" : "voting"));
+        case Step::host_volumes: return line("allow that server to host volumes");
+        case Step::retire:
+            return journal_.is_stolen ? old_host_->chunkd_steps() : old_host_->steps();
+        case Step::revoke_token: break;
+    }
+    return line("revoke the key replace");
+}
+
+Status HostReplacement::perform(Step step) {
+    switch (step) {
+        case Step::lock_out: return retire_old_host(&HostRetirement::lock_out);
+        case Step::install_certificate: return install_certificate();
+        case Step::join_chunkd: return join_as(Role::chunkd);
+        case Step::join_metad: return join_as(Role::metad);
+        case Step::host_volumes: return host_volumes();
+        case Step::retire: return retire_old_host(&HostRetirement::run);
+        case Step::revoke_token: break;
+    }
+    return order({"DELETE", "/tokens/" + journal_.token_id}).status();
 }
 
 Status HostReplacement::check_risks() const {
@@ -240,7 +255,7 @@ Status HostReplacement::check_risks() const {
                       "this host has joined already: run the command on a new host. To remove the "
                       "old one without a replacement, use `lumeofs host retire`");
     }
-    if (noted("same_address") && old_host_->plan().has_running_server()) {
+    if (journal_.has_same_address && old_host_->plan().has_running_server()) {
         return Status(Errc::conflict,
                       "a server still responds at the address of this host: switch the old host "
                       "off, and wait until `lumeofs nodes` shows that");
@@ -250,16 +265,9 @@ Status HostReplacement::check_risks() const {
 
 Status HostReplacement::save_journal() const {
     PosixFileSystem fs;
-    const std::string text = journal_.indented() + "\n";
+    const std::string text = journal_.text();
     LFS_TRY(make_configuration_directory(parent_dir(kReplacementJournal)));
     return replace_file(fs, kReplacementJournal, as_view(text));
-}
-
-Status HostReplacement::once(const char* step, const std::function<Status()>& work) {
-    if (noted(step)) return ok_status();
-    LFS_TRY(work());
-    journal_.set(step, true);
-    return save_journal();
 }
 
 Result<Json> HostReplacement::order(const ApiRequest& request) {
@@ -268,18 +276,35 @@ Result<Json> HostReplacement::order(const ApiRequest& request) {
     return Status(Errc::unavailable, answer.error_text());
 }
 
+// Of the new chunkd; empty: the default. An old one that is a mount point here counts as a disk.
+std::vector<std::string> HostReplacement::data_dirs() const {
+    std::vector<std::string> dirs;
+    for (const std::string& disk : list_items(typed_["disks"]))
+        dirs.push_back(data_directory_on(disk));
+    if (!typed_["disks"].is_null() || typed_["anyway"].flag()) return dirs;
+    const std::vector<HostMount> mounts = read_mount_table();
+    for (const std::string& dir : journal_.data_dirs) {
+        const bool is_mount_point = std::ranges::count(mounts, dir, &HostMount::point) != 0;
+        dirs.push_back(is_mount_point ? data_directory_on(dir) : dir);
+    }
+    return dirs;
+}
+
 Status HostReplacement::join_as(Role role) {
     if (holds_key_of(role) && !is_setup_unfinished()) return ok_status();
     Json options = {{"address", typed_["address"]}, {"anyway", typed_["anyway"]}};
-    if (role == Role::chunkd)
-        options.set("disks",
-                    typed_["disks"].is_null() ? Json::unless_empty(disks()) : typed_["disks"]);
-    if (role == Role::metad) options.set(noted("learner") ? "learner" : "metad", true);
+    if (role == Role::metad) {
+        options.set(journal_.metad == Metad::learner ? "learner" : "metad", true);
+    } else if (!typed_["disks"].is_null()) {
+        options.set("disks", typed_["disks"]);
+    } else if (const std::vector<std::string> dirs = data_dirs(); !dirs.empty()) {
+        options.set("data_dirs", std::vector<Json>(dirs.begin(), dirs.end()));
+    }
     Call joining(options, cluster_->metads());
     LFS_ASSIGN(const Json made,
                order({"POST", "/tokens", {{"role", role_name(role)}, {"expires", "10m"}}}));
     LFS_ASSIGN(Invitation invitation, read_invitation(joining, made["token"].text()));
-    if (!journal_["zone"].text().empty()) invitation.chunkd_settings = {{"zone", journal_["zone"]}};
+    if (!journal_.zone.empty()) invitation.chunkd_settings = {{"zone", journal_.zone}};
     Status joined = join_with_host(joining, invitation, {}).status();
     // A setup that is refused or continued leaves the token unused.
     const Status revoked = order({"DELETE", "/tokens/" + made["id"].text()}).status();
@@ -288,9 +313,19 @@ Status HostReplacement::join_as(Role role) {
 }
 
 Status HostReplacement::install_certificate() {
-    if (!noted("https") || !check_absent(auth::kHostCertificateFile).is_ok()) return ok_status();
+    if (!check_absent(auth::kHostCertificateFile).is_ok()) return ok_status();
     LFS_ASSIGN(const std::string address, address_of(typed_, cluster_->metads().front()));
     return fetch_certificate(*cluster_, address);
+}
+
+Status HostReplacement::host_volumes() {
+    LFS_ASSIGN(const std::string address, address_of(typed_, cluster_->metads().front()));
+    LFS_ASSIGN(const Json group, order({"GET", "/raft/members"}));
+    for (const Json& member : group["members"].items()) {
+        if (host_of(member["address"].text()) == host_of(address + ":0"))
+            LFS_TRY(order({"PUT", "/volume-hosts/" + member["id"].text()}).status());
+    }
+    return ok_status();
 }
 
 // By a new plan, whose checks confirm that the new metad votes.
@@ -299,7 +334,7 @@ Status HostReplacement::retire_old_host(Status (HostRetirement::*part)()) {
     const Status planned = old_host_->make_plan();
     if (planned.code() == Errc::noent) return ok_status();
     LFS_TRY(planned);
-    LFS_TRY(old_host_->check_risks(noted("same_address")));
+    LFS_TRY(old_host_->check_risks(journal_.has_same_address));
     LFS_TRY(std::invoke(part, *old_host_));
     if (const auto& key = old_host_->key(); token_ && key && key->id == token_->token.id)
         token_->token = *key;
@@ -307,32 +342,18 @@ Status HostReplacement::retire_old_host(Status (HostRetirement::*part)()) {
 }
 
 Status HostReplacement::run() {
-    journal_.set("stolen", is_stolen());
     LFS_TRY(save_journal());
-    const auto lock_out = [this] { return retire_old_host(&HostRetirement::lock_out); };
-    const auto remove = [this] { return retire_old_host(&HostRetirement::run); };
-    if (is_stolen()) LFS_TRY(once("locked_out", lock_out));
-    if (noted("same_address")) LFS_TRY(once("removed", remove));
-    LFS_TRY(once("certificate_installed", [this] { return install_certificate(); }));
-    if (noted("chunkd")) LFS_TRY(once("chunkd_joined", [this] { return join_as(Role::chunkd); }));
-    if (noted("metad")) LFS_TRY(once("metad_joined", [this] { return join_as(Role::metad); }));
-    if (noted("hosts_volumes")) {
-        LFS_ASSIGN(const std::string address, address_of(typed_, cluster_->metads().front()));
-        LFS_ASSIGN(const Json group, order({"GET", "/raft/members"}));
-        for (const Json& member : group["members"].items()) {
-            if (host_of(member["address"].text()) == host_of(address + ":0"))
-                LFS_TRY(order({"PUT", "/volume-hosts/" + member["id"].text()}).status());
-        }
+    for (const Step step : journal_.pending_steps()) {
+        LFS_TRY(perform(step));
+        journal_.done.insert(step);
+        LFS_TRY(save_journal());
     }
-    LFS_TRY(once("removed", remove));
-    if (!journal_["token"].is_null())
-        LFS_TRY(order({"DELETE", "/tokens/" + journal_["token"].text()}).status());
     if (unlink(kReplacementJournal) == 0) return ok_status();
     return Status(Errc::io, format("cannot delete {}", kReplacementJournal));
 }
 
 std::string HostReplacement::command() const {
-    std::string text = "lumeofs host replace " + shell_word(journal_["host"].text()) + " -";
+    std::string text = "lumeofs host replace " + shell_word(journal_.host) + " -";
     for (const char* option : {"address", "disks", "revoke"}) {
         if (!typed_[option].is_null())
             text += format(" --{} {}", option, shell_word(typed_[option].text()));
@@ -343,13 +364,13 @@ std::string HostReplacement::command() const {
 }
 
 std::string HostReplacement::outcome() const {
-    std::string done = "this host has replaced " + journal_["host"].text();
+    std::string done = "this host has replaced " + journal_.host;
     if (rotates()) return done + ". Reissue the keys listed above, and save cluster.key again";
-    if (is_stolen()) return done;
+    if (journal_.is_stolen) return done;
     return done +
            ". Switch that off. When `lumeofs status` reports a healthy cluster, wipe the old "
            "disks" +
-           (noted("metad") ? ": they hold the cluster key" : "");
+           (journal_.metad != Metad::none ? ": they hold the cluster key" : "");
 }
 
 }  // namespace

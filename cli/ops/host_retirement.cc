@@ -137,11 +137,23 @@ Status HostRetirement::make_plan() {
 }
 
 std::vector<Json> HostRetirement::steps() const {
+    std::vector<Json> all = chunkd_steps();
+    const std::vector<Json> access = access_steps();
+    all.insert(all.end(), access.begin(), access.end());
+    return all;
+}
+
+std::vector<Json> HostRetirement::chunkd_steps() const {
     std::vector<Json> all;
     for (const Json& node : plan_.chunkds)
         all.emplace_back(
             (node["running"].flag() && !is_stolen() ? "drain and remove " : "remove ") +
             node["id"].text());
+    return all;
+}
+
+std::vector<Json> HostRetirement::access_steps() const {
+    std::vector<Json> all;
     for (const Json& token : plan_.tokens)
         all.emplace_back("revoke the key " + token["name"].text());
     for (const Json& session : plan_.sessions)

@@ -24,6 +24,10 @@ public:
     const ClusterInventory& inventory() const { return cluster_; }
     uint64_t key_generation() const { return generation_; }
     Json describe() const;  // for host_plan_text()
+    // The steps of run() for people, and their two parts. The second is that of lock_out().
+    std::vector<Json> steps() const;
+    std::vector<Json> chunkd_steps() const;
+    std::vector<Json> access_steps() const;
     Status check_risks(bool awaits_replacement = false) const;
 
     Status run();
@@ -41,7 +45,6 @@ private:
     Result<Json> ask(const std::string& route, const Json& arguments = {}, bool waits = false);
     Status read_inventory();
     Result<std::set<std::string>> find_names();
-    std::vector<Json> steps() const;
     std::vector<Json> outages() const;
     std::vector<std::string> idle_keys() const;
     Status drain();

@@ -145,6 +145,10 @@ private:
 
     std::string metad_address() const { return format("{}:{}", address_, metad_port_); }
     bool replaces() const { return !call_["replace"].is_null(); }
+    // `host replace` gives the data directories themselves, instead of --disks.
+    bool names_data_dirs() const {
+        return !call_["disks"].is_null() || !call_["data_dirs"].is_null();
+    }
     bool runs_chunkd() const {
         return role_ == Role::chunkd ||
                !(call_["metad"].flag() || call_["learner"].flag() || replaces());
@@ -160,17 +164,17 @@ private:
 
 // --- before anything is changed ------------------------------------------------------------------
 
-// The directories of --disks are not ours: each gets one that is.
 std::vector<std::string> HostSetup::data_dirs(Role role) const {
     if (role == Role::metad && replaces()) {
         if (const Json old = configuration_of(role)["data_dir"]; !old.is_null())
             return {old.text()};
     }
-    if (role == Role::metad || call_["disks"].is_null())
+    if (role == Role::metad || !names_data_dirs())
         return {format("{}/{}", kDataDirectory, role_name(role))};
     std::vector<std::string> dirs;
     for (const std::string& disk : list_items(call_["disks"]))
-        dirs.push_back(absolute_path(disk) + "/lumeofs");
+        dirs.push_back(data_directory_on(absolute_path(disk)));
+    for (const Json& dir : call_["data_dirs"].items()) dirs.push_back(dir.text());
     return dirs;
 }
 
@@ -184,7 +188,7 @@ Status HostSetup::plan_daemon(Role role) const {
     if (has_key_of(role)) return plan_encryption(role);
     LFS_TRY(check_can_listen(address_, role == Role::metad ? metad_port_ : kChunkdPort));
     const std::vector<std::string> dirs = data_dirs(role);
-    const bool is_named = role == Role::chunkd && !call_["disks"].is_null();
+    const bool is_named = role == Role::chunkd && names_data_dirs();
     if (dirs.empty()) return wrong_setup("--disks takes directories: /disk1,/disk2");
     for (const std::string& dir : dirs) {
         std::error_code absent;
