@@ -37,7 +37,7 @@ constexpr Word kWords[] = {
     {"--delay=TIME", "Report a change when it has lasted this long (default: 15s)"},
     {"HOST", "Address or name of a host, or the name of one of its servers"},
     {"MOUNTED", "Directory in a LumeoFS mount on this host"},
-    {"NAME", "Server name, such as metad1 or chunkd2"},
+    {"NAME", "Server name or ID, such as metad1, chunkd2, master-1 or datanode-2"},
     {"NEW_NAME", "New name"},
     {"NETWORK", "Client address, a network such as 10.1.0.0/16, or * for all"},
     {"NODE", "Node name (master-1, datanode-2 …), node_id or host"},

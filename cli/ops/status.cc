@@ -117,14 +117,14 @@ std::string status_text(const Json& status) {
     };
     const Json space = status["capacity"], data = status["data"];
     return head +
-           format("masters    {} metadata servers online, {} has led for {}; {}; {} with {}\n",
+           format("metads     {} metadata servers online, {} has led for {}; {}; {} with {}\n",
                   part("metads"),
                   status["raft"]["leader_id"].text(),
                   age_text(status["raft"]["leads_seconds"]),
                   count_text(status["clients"]["total"].number(), "client"),
                   count_text(data["files"].number(), "inode"),
                   data_size_text(data)) +
-           format("datanodes  {} chunk servers online; {} of {} free after replication\n",
+           format("chunkds    {} chunk servers online; {} of {} free after replication\n",
                   part("chunkds"),
                   size_text(space["usable_free_bytes"].number()),
                   size_text(space["usable_bytes"].number())) +

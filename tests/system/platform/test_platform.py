@@ -146,6 +146,15 @@ def test_the_advice_for_a_local_cluster_starts_its_daemons():
     until(lambda: [name for name, _ in advice()] == ["chunkd1"])
 
 
+def test_dev_takes_the_ids_of_nodes():
+    sh(UP)
+    for node, name in ("datanode-1", "chunkd1"), ("master-1", "metad1"):
+        pid = Path(f"cluster/{name}.pid").read_text().strip()
+        sh(f"bin/lumeofs dev stop {node} --dir cluster")
+        sh(f"test ! -e /proc/{pid}/exe")
+        sh(f"bin/lumeofs dev start {node} --dir cluster; kill -0 $(cat cluster/{name}.pid)")
+
+
 @pytest.mark.parametrize("policy", ["MaxProtocol = TLSv1.2", "CipherString = DEFAULT@SECLEVEL=4"])
 def test_tls_works_under_a_system_policy(policy):
     Path("openssl.cnf").write_text(
