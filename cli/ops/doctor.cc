@@ -51,7 +51,8 @@ std::vector<ApiAnswer> ask_patiently(Call& call,
 }
 
 bool is_link_refused(const ApiAnswer& tried) {
-    return tried.is_ok() && !tried.json["reached"].flag() && !tried.json["no_answer"].flag();
+    const Json no_answer = tried.json["no_answer"];  // a server of 0.4.0 does not tell
+    return !tried.json["reached"].flag() && !no_answer.is_null() && !no_answer.flag();
 }
 
 bool is_status_refused(const ApiAnswer& answer) {

@@ -19,7 +19,6 @@
 #include "common/auth/certificate.h"
 #include "common/auth/key_file.h"
 #include "common/base/network.h"
-#include "common/base/words.h"
 #include "common/config/addresses.h"
 #include "common/config/relaxed_json.h"
 #include "common/env/whole_file.h"
@@ -340,12 +339,14 @@ Status HostSetup::check_reached(const HostDaemon& daemon) {
     LFS_ASSIGN(const Json link,
                ask("no leader responds", {"GET", "/debug/link", {{"address", address}}}));
     if (link["reached"].flag()) return ok_status();
-    if (!link["no_answer"].flag()) {
+    const Json no_answer = link["no_answer"];  // a leader of 0.4.0 does not tell
+    if (!no_answer.is_null() && !no_answer.flag()) {
         return Status(Errc::unavailable,
                       format("the leader cannot reach {}: {}", address, link["why"].text()));
     }
     return Status(Errc::unavailable,
-                  format("the leader cannot reach {} ({}): open ports {} and {} of this host",
+                  format("the leader cannot reach {} ({}): if a firewall is the cause, open ports "
+                         "{} and {} of this host",
                          address,
                          link["why"].text(),
                          metad_port_,

@@ -94,17 +94,18 @@ TEST_CASE("output: doctor suspects a firewall only if a server gives no answer")
     metad.reply("GET /nodes", R"({"items": [{"address": ")" + metad.address + R"("}]})");
     metad.reply("GET /status", "{}");
     metad.reply("GET /cluster/health", R"({"problems": []})");
-    bool no_answer = false;
+    Json no_answer = false;
     int failures = INT_MAX;
     SUBCASE("it is silent") { no_answer = true; }
     SUBCASE("it refuses") {}
+    SUBCASE("a server of 0.4.0 cannot tell") { no_answer = Json(); }
     SUBCASE("it has just joined") { failures = 1; }
     metad.serve("GET /debug/link address", [=, tries = std::make_shared<int>()](const Json&) {
         return ApiAnswer{200, {{"reached", ++*tries > failures}, {"no_answer", no_answer}}};
     });
     CHECK(metad.run(doctor) == (failures == 1 ? 0 : 1));
     CHECK(metad.printed("LINK_BROKEN") == (failures != 1));
-    CHECK(metad.printed("firewall") == no_answer);
+    CHECK(metad.printed("firewall") == (no_answer.is_null() || no_answer.flag()));
 }
 
 TEST_CASE("output: status --nagios warns of a dead gateway, but not of other notices") {
