@@ -5,7 +5,6 @@
 #include "metad/admin/health/daemon_replies.h"
 #include "metad/admin/health/file_finder.h"
 #include "metad/admin/routes.h"
-#include "metad/admin/routes/legacy_fields.h"
 #include "metad/admin/routes/node_names.h"
 #include "metad/admin/routes/replica_classes.h"
 #include "metad/chunks/configs/copy_checks.h"
@@ -56,15 +55,14 @@ Json chunk_json(const LeaderParts& at, const ChunkRow& row, Paths& paths) {
         const auto old = at.leader.state.old_version_with(row);
         path = version_name(at.leader.state, old.value_or(FileVersion{0, user.ino}), paths);
     }
-    Json out = {{"id", row.id.to_string()},
-                {"state", state},
-                {"epoch", row.epoch.to_string()},
-                {"file", {{"inode", user.ino.to_string()}, {"path", Json::unless_empty(path)}}},
-                {"index", user.index},
-                {"length_bytes", row.length},
-                {"wanted", row.stripe ? row.stripe->width() : row.wanted},
-                {"replicas", replicas_json(at.leader, row, "node")}};
-    return out.merge(legacy_chunk_fields(at.leader, row));
+    return {{"id", row.id.to_string()},
+            {"state", state},
+            {"epoch", row.epoch.to_string()},
+            {"file", {{"inode", user.ino.to_string()}, {"path", Json::unless_empty(path)}}},
+            {"index", user.index},
+            {"length_bytes", row.length},
+            {"wanted", row.stripe ? row.stripe->width() : row.wanted},
+            {"replicas", replicas_json(at.leader, row, "node")}};
 }
 
 Result<ChunkRow> chunk_named(const Leader& leader, const std::string& text) {
@@ -203,7 +201,6 @@ void show_file(Office& at, const ApiRequest& request, const ApiDone& done) {
                           {"replicas", replicas_json(at.leader, *row, "node_id")},
                           {"epoch", row->epoch.value},
                           {"wanted", row->stripe ? row->stripe->width() : row->wanted}});
-        chunks.back().merge(legacy_chunk_fields(at.leader, *row));
     }
     const std::string name = path.empty() ? Paths(state, 400).called(ino) : path;
     const Json file = {{"file_id", ino.to_string()},

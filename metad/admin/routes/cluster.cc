@@ -9,7 +9,6 @@
 #include "metad/admin/health/storage_classes.h"
 #include "metad/admin/health/volume_trouble.h"
 #include "metad/admin/routes.h"
-#include "metad/admin/routes/legacy_fields.h"
 #include "metad/admin/routes/node_names.h"
 
 namespace lumeofs::metad {
@@ -125,8 +124,6 @@ Json status_json(const Leader& leader, const Report& report) {
     out.set("clients",
             {{"total", leader.clients.sessions.size() + facts.of_volumes("clients")},
              {"waiting", facts.stuck_clients.size()}});
-    out.set("raft", legacy_leader_fields(leader).merge(out["raft"]));
-    out.merge(legacy_status_fields(leader, facts));
     return out.set("as_of", date_text(leader.loop.wall_now()));
 }
 

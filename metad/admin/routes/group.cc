@@ -3,7 +3,6 @@
 #include "common/base/words.h"
 #include "metad/admin/health/volume_trouble.h"
 #include "metad/admin/routes.h"
-#include "metad/admin/routes/legacy_fields.h"
 #include "metad/admin/routes/not_yet.h"
 #include "metad/namespace/records/nodes.h"
 #include "metad/service/old_metadata.h"
@@ -31,7 +30,6 @@ Json group_json(const Here& here) {
                            {"match_index", figure(member.match.value)},
                            {"lag", figure(status.last.value - member.match.value)},
                            {"last_heard_ms", figure(member.silent_for / kMillisecond)}});
-        members.back().merge(legacy_member_fields(member));
     }
     return {{"node_id", metad_name(here.self())},
             {"role", kRoles[static_cast<size_t>(status.role)]},
@@ -46,9 +44,6 @@ Json group_json(const Here& here) {
             {"leaderless_seconds",
              status.leader ? 0 : (here.loop.now() - here.leader_known_at) / kSecond},
             {"trouble", Json::unless_empty(status.trouble)},
-            {"node", here.self().value},
-            {"leader", status.leader.value},
-            {"log_first_index", status.first.value},
             {"members", members}};
 }
 

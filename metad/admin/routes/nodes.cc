@@ -3,7 +3,6 @@
 #include "metad/namespace/records/nodes.h"
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
-#include "metad/admin/routes/legacy_fields.h"
 #include "metad/admin/routes/node_names.h"
 #include "metad/admin/routes/not_yet.h"
 #include "metad/jobs/base/paths.h"
@@ -50,9 +49,7 @@ Json record_of(const Office& at, const Facts& facts, const ConsensusStatus::Memb
                 {"number", metad.node.value},
                 {"role", "metad"},
                 {"state", answers(metad) ? "online" : "offline"},
-                {"last_heard_ms", metad.silent_for / kMillisecond},
-                {"node", metad.node.value},
-                {"silent_ms", metad.silent_for / kMillisecond}};
+                {"last_heard_ms", metad.silent_for / kMillisecond}};
     return out.merge(
         common_fields(at.here, facts, name, metad.address, why_not_stop(facts, metad)));
 }
@@ -78,7 +75,6 @@ Json record_of(const Office& at, const Facts& facts, const ChunkdFacts& node) {
                 {"state", state_text(node)},
                 {"last_heard_ms", node.silent / kMillisecond}};
     out.merge(common_fields(at.here, facts, name, node.address, why_not_stop(facts, node)));
-    out.merge(legacy_chunkd_fields(facts, node));
     if (at.parts.old.stops_service()) {
         out.set("note",
                 "the state and usage of the chunk servers are unknown: they may be running, but "

@@ -77,30 +77,6 @@ TEST_CASE("the status says it if too few chunkds have room for new data") {
     CHECK(t.box.status().find(problem) != std::string::npos);
 }
 
-TEST_CASE("the JSON keys of the first release follow the state of the cluster") {
-    OneChunk t;
-    t.all_beat();
-    Json status = t.box.admin({"GET", "/cluster/status"}).json;
-    CHECK(status["cluster_id"].text() == status["cluster"]["id"].text());
-    CHECK(status["files"].number() == status["data"]["files"].number() + 1);
-    CHECK(status["bytes"].compact() == status["data"]["bytes"].compact());
-    CHECK(status["replicas"].compact() == R"({"default":3,"min_write":2})");
-    CHECK(status["chunks"]["on_absent_nodes"].compact() == "0");
-    const Json chunk = t.box.admin({"GET", "/chunks"}).json["items"].items().at(0);
-    CHECK(chunk["chunk"].compact() == t.row().id.to_string());
-    CHECK(chunk["members"].items().at(0)["node"].number() == t.primary);
-
-    for (auto& node : t.nodes) node.reset();
-    t.box.run(6 * kSecond);
-    status = t.box.admin({"GET", "/cluster/status"}).json;
-    for (const char* key : {"total", "on_absent_nodes", "unreadable", "unwritable"})
-        CHECK(status["chunks"][key].number() == 1);
-    const Json node =
-        t.box.admin({"GET", "/nodes", {{"role", "chunkd"}}}).json["items"].items().at(0);
-    CHECK(node["node"].compact() == node["number"].compact());
-    CHECK(node["silent_ms"].real() >= 6'000);
-}
-
 TEST_CASE("a new leader gives a status when its chunkds have had the time to be heard") {
     OneChunk t;
     t.box.consensus.lead();
