@@ -96,7 +96,6 @@ Status ChunkdServer::open_store() {
     options.cluster_id_low = identity_->cluster_low;
     options.node = config_.node_id;
     options.seed = prng_.next();
-    options.punches_holes = false;
     // The disk has said why. metad learns what is not held any more; the last disk takes us with
     // it, and what is on it may be whole when we are started again.
     options.on_disk_failed = [this](uint32_t, const Status&) {
@@ -280,14 +279,10 @@ bool ChunkdServer::beaten(uint32_t group, const wire::HeartbeatReplyT& reply) {
                    : standings_->obey(group, newest);
     }
     if (group != 0) return true;
-    const ClusterFormat format{reply.format};
-    if (format.has(Feature::chunk_holes)) store_->allow_holes();
     if (settings_.follow(reply.settings, &config_)) {
         store_->set_shares(config_.reserve_percent, config_.gc_keep_percent);
         if (upkeep_) upkeep_->set_scrub_rate(config_.scrub_rate_mbps * kMegabyte);
     }
-    if (format.has(Feature::disk_changes) && disks_) disks_->allow_changes();
-    if (format.has(Feature::storage_classes) && disks_) disks_->allow_displacement();
     if (planted_bug("volumes.one_lease_for_all"))
         for_each_tenant([&reply](Tenant& one) { one.metad().renew_lease(reply); });
     admission_->hear(reply.keys.get(), *server_);

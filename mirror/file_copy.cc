@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "mirror/file_copy.h"
-#include "common/base/cluster_format.h"
 #include "common/wire/codec.h"
 
 #include <sys/stat.h>
@@ -133,27 +132,6 @@ Result<InodeId> FileCopy::make(const Attr& from,
     return made->ino;
 }
 
-// The new size comes first: a quota then refuses it while the old data is still there. A large
-// file without holes gets the chunks of `near`, by one command.
-Status FileCopy::write_over(HandleId near, const Opened& to, uint64_t size) {
-    LFS_TRY(set_size(to, size));
-    for (uint64_t at = 0; at < size;) {
-        LFS_ASSIGN(const DataRange data, next_data(target_, near, at, size));
-        constexpr uint32_t kPunch = client::kFallocatePunchHole | client::kFallocateKeepSize;
-        if (data.offset > at)
-            LFS_TRY(line_.call(target_, &Vfs::fallocate, to.handle, kPunch, at, data.offset - at));
-        for (at = data.offset; at < data.end();) {
-            LFS_ASSIGN(
-                const uint64_t more,
-                line_.call<uint64_t>(
-                    target_, &Vfs::copy_file_range, near, at, to.handle, at, data.end() - at));
-            if (more == 0) return Status(Errc::io, "it was truncated");
-            at += more;
-        }
-    }
-    return line_.call(target_, &Vfs::fsync, to.handle, false);
-}
-
 Status FileCopy::replace(InodeId scratch, InodeId to, uint64_t pair) {
     wire::MirrorOrderT order;
     order.verb = wire::MirrorVerb::replace;
@@ -173,9 +151,7 @@ Status FileCopy::replace(InodeId scratch, InodeId to, uint64_t pair) {
 }
 
 // The file is not touched before all new data has come over the line.
-Status FileCopy::overwrite(const Attr& from,
-                           InodeId to,
-                           const std::function<Status()>& check_unchanged) {
+Status FileCopy::overwrite(const Attr& from, InodeId to) {
     if (S_ISREG(from.mode)) {
         LFS_ASSIGN(const wire::MirrorViewT site, line_.view(target_));
         LFS_ASSIGN(const Opened near,
@@ -186,16 +162,8 @@ Status FileCopy::overwrite(const Attr& from,
                                       0600u,
                                       2 | client::OpenMode::kNameless));
         Status copied = copy_data(from, near);
-        const bool is_atomic = ClusterFormat{site.format}.has(Feature::mirror_resync);
-        if (copied.is_ok())
-            copied = is_atomic ? copy_attributes(from, near.attr.ino) : check_unchanged();
-        if (copied.is_ok() && is_atomic) {
-            copied = replace(near.attr.ino, to, site.state->pair);
-        } else if (copied.is_ok()) {
-            const auto file = line_.call<Opened>(target_, &Vfs::open, to, 1u);
-            copied = file ? write_over(near.handle, *file, from.size) : file.status();
-            if (file) line_.close(target_, file->handle);
-        }
+        if (copied.is_ok()) copied = copy_attributes(from, near.attr.ino);
+        if (copied.is_ok()) copied = replace(near.attr.ino, to, site.state->pair);
         line_.close(target_, near.handle);
         LFS_TRY(copied);
     }

@@ -18,17 +18,13 @@ public:
                          const std::string& name,
                          const std::function<Status()>& before_naming = {});
     // `to` keeps its number and its names. Errc::conflict: it has changed since the common cut.
-    // `check_unchanged` is for a target of format 1, which cannot replace a file atomically.
-    Status overwrite(const client::Attr& from,
-                     InodeId to,
-                     const std::function<Status()>& check_unchanged);
+    Status overwrite(const client::Attr& from, InodeId to);
     Status copy_attributes(const client::Attr& from, InodeId to);
     Result<bool> has_same_xattrs(InodeId from, InodeId to);
 
 private:
     Result<DataRange> next_data(Site& site, client::HandleId file, uint64_t at, uint64_t size);
     Status set_size(const client::Opened& file, uint64_t size);
-    Status write_over(client::HandleId near, const client::Opened& to, uint64_t size);
     Status replace(InodeId scratch, InodeId to, uint64_t pair);
     Status copy_data(const client::Attr& from, const client::Opened& to);
     Result<std::set<std::string>> xattr_names(Site& site, InodeId ino);

@@ -4,7 +4,6 @@
 #include <fmt/format.h>
 #include <sys/stat.h>
 
-#include "common/base/cluster_format.h"
 #include "common/base/words.h"
 #include "common/wire/merge_marker.h"
 #include "mirror/conflicts.h"
@@ -382,8 +381,7 @@ Status Meeting::change(const Item& item, InodeId* copy) {
     const bool may_stay_half_done =
         item.kind == Item::edit ? !item.is_directory : item.is_directory;
     if (may_stay_half_done) LFS_TRY(ledger_.note_begun(item));
-    if (item.kind == Item::edit)
-        return copy_.overwrite(from, item.ino, [&] { return check_unchanged(item.ino); });
+    if (item.kind == Item::edit) return copy_.overwrite(from, item.ino);
     LFS_ASSIGN(*copy, copy_.make(from, dir, item.at.name, [&] { return note_attempt(item); }));
     return {};
 }
@@ -520,8 +518,7 @@ Status reunite(Line& line, Reunion what, const Say& say) {
         LFS_TRY(meeting.check_earlier_edits());
     }
     LFS_TRY(tell_items(meeting, what, replaced.common, say));
-    const ClusterFormat format{(is_home ? home : away).format};
-    if (what != Reunion::apply || !format.has(Feature::mirror_resync)) return {};
+    if (what != Reunion::apply) return {};
     wire::MirrorOrderT merged;
     merged.verb = wire::MirrorVerb::merged;
     merged.pair = replaced.pair;

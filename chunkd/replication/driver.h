@@ -51,7 +51,6 @@ public:
     void stop();
     bool started() const { return started_; }
     void set_min_write_replicas(uint32_t least);
-    void set_format(uint32_t format) { format_ = format; }
     const std::set<ChunkId>& lost_chunks() const { return lost_; }
     size_t suspected_chunks() const { return suspected_.size(); }
     const std::set<ChunkId>& chunks_awaiting_disk() const { return awaiting_disk_; }
@@ -112,7 +111,6 @@ public:
     uint32_t group() const override { return options_.group; }
     Incarnation incarnation() const override { return incarnation_; }
     uint32_t min_write_replicas() const override { return min_write_replicas_; }
-    ClusterFormat format() const override { return {format_}; }
     bool believes_peers() const override { return options_.believes_peers; }
     bool session_fenced(SessionId session) const override { return fenced_.contains(session); }
     size_t fence_count() const override { return fenced_.size(); }
@@ -169,7 +167,6 @@ private:
     const DriverOptions options_;
     Incarnation incarnation_;
     uint32_t min_write_replicas_ = 1;
-    uint32_t format_ = 0;
     bool started_ = false;
     ReplicationStats& stats_ = *options_.stats;
     uint64_t last_number_ = 0;

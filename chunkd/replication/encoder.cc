@@ -25,7 +25,7 @@ public:
         : driver_(driver),
           chunk_(order.grant->chunk),
           epoch_(order.grant->epoch),
-          lineage_(shard_lineage(driver, order)),
+          lineage_(shard_lineage(order)),
           storage_class_(order.grant->storage_class),
           replicas_(order.grant->members.size()),
           known_owners_(order.known_owners),

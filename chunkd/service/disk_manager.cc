@@ -106,10 +106,6 @@ void DiskManager::apply_file() {
 // --- one order at a time -------------------------------------------------------------------------
 
 Status DiskManager::check_accepts(const Queue& queue) const {
-    if (!changes_allowed_) {
-        return Status(Errc::conflict,
-                      "changing disks online needs cluster format 2: run `lumeofs upgrade finish`");
-    }
     if (queue.size() < kDiskOrdersMax) return ok_status();
     return Status(Errc::busy, "earlier disk commands still wait for a disk");
 }

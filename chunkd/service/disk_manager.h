@@ -43,8 +43,6 @@ public:
     using Done = store::Done;
 
     DiskManager(Parts parts, DisksFile file);
-    void allow_changes() { changes_allowed_ = true; }
-    void allow_displacement() { mover_.allow_displacement(); }
     // Moves wait for a registration, which names the disks that were rolled back. Before it, they
     // would take outdated chunks out of doubt, and advance the log that reveals the rollback.
     void note_registered() { mover_.set_paused(false); }
@@ -91,7 +89,6 @@ private:
     Parts parts_;
     OwnLoop loop_;
     DisksFile file_;
-    bool changes_allowed_ = false;
     Queue orders_;
     std::map<std::string, Queue> openings_;  // by data directory
     std::string closing_;                    // a data directory

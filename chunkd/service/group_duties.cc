@@ -210,11 +210,8 @@ void GroupDuties::obey_once(const wire::OrderT& order, const replication::Status
     if (!stripe) return ended(stripe.status());
     stripe->position = {InodeId{order.grant->ino}, order.grant->index};
     if (order.kind == wire::OrderKind::mend_shard) {
-        const replication::ShardOrder task{*stripe,
-                                           order.shard,
-                                           replication::shard_lineage(driver_, order),
-                                           order.offline,
-                                           wanted};
+        const replication::ShardOrder task{
+            *stripe, order.shard, replication::shard_lineage(order), order.offline, wanted};
         return driver_.mend_shard(task, ended);
     }
     replication::encode_chunk(driver_, order, std::move(*stripe), ended);

@@ -59,9 +59,7 @@ void HoldingsReport::stop() {
 void HoldingsReport::next() {
     if (after_ < ids_to_) return send_ids();
     if (after_ < sums_to_) return send_sum();
-    if (needs_.has_range_digests()) return sum_ranges(after_, kAll, {});
-    sums_to_ = kAll;
-    send_sum();
+    sum_ranges(after_, kAll, {});
 }
 
 // It may be left from a move that was given up, which a digest would not show.

@@ -33,7 +33,6 @@ public:
         std::function<void(wire::NodeOpUnion, Nanos, Answer)> call;  // metad, for so long
         std::function<void(const wire::ChunkGrantT&)> adopt;
         std::function<void(ChunkId)> answered_to;  // ids were told up to there; after adopt
-        std::function<bool()> has_range_digests;
     };
     HoldingsReport(Loop& loop, store::ChunkStore& store, NodeId self, uint32_t group, Needs needs)
         : loop_(loop),

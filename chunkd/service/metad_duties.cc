@@ -40,8 +40,7 @@ MetadDuties::MetadDuties(
               driver.group(),
               {needs_.call,
                [this](const wire::ChunkGrantT& grant) { driver_.adopt(grant, {}); },
-               [this](ChunkId end) { driver_.reported_to(end); },
-               [this] { return driver_.format().has(Feature::range_digests); }}),
+               [this](ChunkId end) { driver_.reported_to(end); }}),
       group_(std::make_unique<GroupDuties>(loop, driver, 0, needs_.beat_soon)) {
     driver_.on_write_decided([this] { group_->on_write_decided(); });
 }
@@ -115,14 +114,12 @@ void MetadDuties::fill_heartbeat(wire::HeartbeatT* beat) {
     // makes metad keep the replicas of former members, and search them.
     wire::fill_lost_page(
         {&driver_.lost_chunks(), &driver_.chunks_awaiting_disk()}, lost_answered_, beat);
-    if (!driver_.format().has(Feature::lost_pages)) beat->lost_through = 0;
     lost_sent_ = beat->lost_through;
 }
 
 void MetadDuties::on_beat(const wire::HeartbeatReplyT& reply) {
     if (names_displaced_) displaced_.clear();
     lost_answered_ = lost_sent_;
-    driver_.set_format(reply.format);
     cluster_offset_ = reply.cluster_time_ns - loop_.now();
     // Another leader knows nothing of what we hold. Only a heartbeat's reply names the term.
     const bool reported_to_unknown = group_->term() == 0 && report_.has_progressed();

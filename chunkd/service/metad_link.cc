@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/base/release.h"
 #include "common/base/words.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
@@ -139,6 +140,9 @@ void MetadLink::try_register() {
 
 void MetadLink::registered(Result<wire::RegisterReplyT> reply) {
     if (stopping_) return;
+    // Only a leader of the previous release serves in such a format. The next leader may raise it.
+    if (reply.is_ok() && reply->errc == 0 && reply->format < own_release().oldest_format)
+        reply = Status(Errc::busy, own_release().check_format(reply->format).text());
     if (!reply.is_ok() || reply->errc != 0) {
         const Errc errc = reply.is_ok() ? static_cast<Errc>(reply->errc) : reply.code();
         const std::string text = reply.is_ok() ? reply->text : std::string(reply.status().text());
@@ -208,6 +212,7 @@ void MetadLink::beaten(Result<wire::HeartbeatReplyT> reply) {
         LFS_LOG(warn, "metad does not know this start of ours: registering again");
         return register_anew();
     }
+    if (errc == Errc::ok && reply->format < own_release().oldest_format) return register_anew();
     if (errc != Errc::ok) {
         ++beats_.failed;
         logged_term_ = 0;

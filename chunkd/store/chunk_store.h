@@ -59,8 +59,6 @@ struct StoreOptions {
     uint32_t reserve_percent = 2;         // of a disk, kept for what must never fail
     uint64_t reserve_min_bytes = uint64_t{64} << 20;
     uint32_t garbage_percent = 10;  // of a disk, that deleted chunks may occupy
-    // A chunkd of cluster format 1 takes holes for allocated space if it cannot fill them.
-    bool punches_holes = true;
     uint64_t home_file_size = uint64_t{1} << 30;
     uint64_t home_step = uint64_t{64} << 20;  // a home file grows by this
     // Fresh home space kept written ahead, in idle time, so that direct writes into it are cheap
@@ -140,7 +138,6 @@ public:
     // False, and `done` is not called, if all records of the chunk are durable already.
     bool await_durable(ChunkId chunk, Done done);
     bool is_purging() const;
-    void allow_holes() { options_.punches_holes = true; }
     void set_shares(uint32_t reserve_percent, uint32_t garbage_percent) {
         options_.reserve_percent = reserve_percent;
         options_.garbage_percent = garbage_percent;

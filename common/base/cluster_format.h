@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The features that each cluster format enables (common/base/release.h explains formats).
 //
-// Code asks `format.has(Feature::shared_leases)` instead of comparing numbers. A new feature gets
+// Code asks `format.has(Feature::marked_copies)` instead of comparing numbers. A new feature gets
 // the number of a format that no release has yet; the number of a released one never changes.
+// Only metad/namespace, which applies old logs, asks for the features of kOldestFormat and earlier.
 // Pure.
 #pragma once
 

@@ -48,7 +48,7 @@ Footprint footprint_of(const MutationOpUnion& op);
 // It may stand in a name log: it changes few rows, and cuts no chunk.
 bool fits_batch(const MutationOpUnion& op);
 InodeId attributes_changed_by(const MutationOpUnion& op);  // SetAttr or an xattr change; else 0
-bool changes_acl(const MutationOpUnion& op);  // in a batch, this needs Feature::logged_acls
+bool changes_acl(const MutationOpUnion& op);
 bool may_replace(const MutationOpUnion& op);  // it may point an existing name to another inode
 inline bool is_write_back(const MutationOpUnion& op) {
     return op.AsWriteInline() || op.AsAllocate() || op.AsCommitWrite();

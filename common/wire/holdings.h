@@ -25,7 +25,7 @@ struct Holdings {
     bool operator==(const Holdings&) const = default;
 };
 
-// The metads store a RangeDigest for each chunkd and range of IDs (Feature::range_digests), so the
+// The metads store a RangeDigest for each chunkd and range of IDs, so the
 // size of a range and the hash are part of the format. Range n has the IDs in
 // (n * kIdsPerRange, (n + 1) * kIdsPerRange].
 inline constexpr uint64_t kIdsPerRange = 65'536;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // How heartbeats name the lost chunks of a primary. A long list is sent page by page, and then
-// from its start again. Before Feature::lost_pages, every heartbeat has the first page.
+// from its start again.
 #pragma once
 
 #include <initializer_list>

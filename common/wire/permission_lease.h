@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A permission lease covers the mode, owner and ACLs of a directory, but not its names or times.
 // It is a read lease under a number that no inode has, and is granted, recalled and returned like
-// any other. Mounts of release 0.2.0 ignore the grant and acknowledge the recall. Pure.
+// any other. Pure.
 #pragma once
 
 #include "common/base/ids.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Recovery directories hold acknowledged changes that a client could not apply in place
-// (docs/RECOVERY.md). Each user has a private one in the root of the volume or export. Pure.
+// (docs/OUTAGES.md). Each user has a private one in the root of the volume or export. Pure.
 #pragma once
 
 #include <cstdint>

@@ -27,9 +27,8 @@ uint64_t counted_length(const wire::AttrT& file,
 }  // namespace
 
 void BlockRecount::tick() {
-    for (const InodeId ino : sessions_.fencing().take_interrupted()) {
-        if (leader_.format().has(Feature::block_recount)) backlog_.files.push_back({ino});
-    }
+    for (const InodeId ino : sessions_.fencing().take_interrupted())
+        backlog_.files.push_back({ino});
     if (backlog_.busy_in != leader_.term) count_next();
 }
 

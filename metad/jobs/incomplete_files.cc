@@ -41,7 +41,6 @@ void IncompleteFiles::tick() {
     drop_resolved();
     if (was_full && found_.size() < kIncompleteKept) scanned_losses_.reset();
     read_reports();
-    if (!leader_.format().has(Feature::data_pending)) return;
     const uint64_t fence = leader_.state.last_fence();
     if (std::exchange(seen_fence_, fence).value_or(fence) != fence) begin(newest_);
     // A fast pass is never restarted, so that it reaches the oldest inodes.

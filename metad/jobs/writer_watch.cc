@@ -25,7 +25,7 @@ constexpr size_t kFencesWithPaths = 10;
 void WriterWatch::tick() {
     follow_sessions();
     inspect_leases();
-    if (leader_.format().has(Feature::writer_notes) && proposals_ == 0) update_notes();
+    if (proposals_ == 0) update_notes();
 }
 
 const LiveSession* WriterWatch::find(SessionId id) const {

@@ -9,7 +9,7 @@
 //   its connection closed, and its last report had nothing unwritten  unknown
 //   otherwise                                                         writing
 //
-// With Feature::writer_notes, later leaders learn of this from two records, the *notes*:
+// Later leaders learn of this from two records, the *notes*:
 //   DormancyVerdict   the verdict, until the session wakes
 //   LostChanges       when the loss of inodes in a crash was first reported
 // single-thread: the metad loop.

@@ -76,7 +76,7 @@ bool LeaderCore::has_unrecorded_step() const {
 Nanos LeaderCore::latest_time() { return std::max(cluster_time(), loop.wall_now() + kMinute); }
 
 void LeaderCore::propose_raw(wire::CommandOpUnion op, std::function<void(Result<Bytes>)> done) {
-    if (const uint32_t needed = needed_format(op); needed > 0 && needed > format().number) {
+    if (const uint32_t needed = needed_format(op); needed > format().number) {
         const Status refusal(Errc::nosys,
                              fmt::format("this needs cluster format {}, but the cluster has {}: "
                                          "see `lumeofs upgrade status`",
@@ -91,8 +91,7 @@ void LeaderCore::propose_raw(wire::CommandOpUnion op, std::function<void(Result<
     if (has_unrecorded_step()) {
         trash_time = record::TrashTime{command.now_ns - *clock_offset_}.save();
         has_unproposed_step_ = false;
-    } else if (const ClusterFormat used = format();
-               used.has(Feature::trash_clock) && !used.has(Feature::clock_corrections)) {
+    } else if (!format().has(Feature::clock_corrections)) {
         trash_time = trash_time_before_step(records(), state.last_now_ns(), command.now_ns);
     }
     if (trash_time) {

@@ -14,7 +14,6 @@ Nanos client_lease_beside(Nanos node_lease) { return std::max(kClientLease, node
 }  // namespace
 
 Nanos LeaseLengths::recorded() const {
-    if (!leader_.format().has(Feature::recorded_node_lease)) return own_node_lease_;
     const auto stored = record::LongestNodeLease::load(leader_.records());
     return stored ? stored->length : kNodeLease;
 }

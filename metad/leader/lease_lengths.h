@@ -6,8 +6,7 @@
 // there is none. A leader raises the record before it grants a longer lease, and lowers it only
 // after all earlier leases have expired. Until then, LeaderCore::settings has the recorded lengths.
 //
-// Each volume keeps its own record::LongestNodeLease. Without Feature::recorded_node_lease, leaders
-// assume their own lengths.
+// Each volume keeps its own record::LongestNodeLease.
 // single-thread: the metad loop.
 #pragma once
 

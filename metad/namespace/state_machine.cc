@@ -99,7 +99,7 @@ Status StateMachine::open_database() {
         tables_->state.group =
             static_cast<uint32_t>(tables_->directives.amount(wire::DirectiveKind::group));
         const uint64_t format = tables_->format().number;
-        if (!db_->failed()) LFS_TRY(own_release().check_format(format));
+        if (!db_->failed()) LFS_TRY(own_release().check_opens(format));
     }
     if (!late_tables.is_ok()) return late_tables.with_context(options_.path);
     pins_ = nullptr;

@@ -9,18 +9,10 @@ namespace lumeofs::metad {
 
 void BootReports::hear(NodeId node, const std::string& boot_id) {
     if (boot_id.empty() || boot_id.size() > kBootIdBytesMax) return;
-    if (!leader_.format().has(Feature::host_identity)) {
-        before_format_[node] = boot_id;
-        return;
-    }
     if (nodes_version_ != leader_.state.nodes_version()) {
         nodes_version_ = leader_.state.nodes_version();
         boots_ = load_boots(leader_.records());
         unchanged_.clear();
-    }
-    // All at once, or chunks would move to servers whose host is not known yet.
-    for (const auto& [other, id] : std::exchange(before_format_, {})) {
-        if (!boots_.contains(other)) commit(other, id);
     }
     if (unchanged_.contains(node)) return;
     if (!boot_changes(boots_, node, boot_id).empty()) return commit(node, boot_id);

@@ -4,7 +4,6 @@
 // single-thread: the metad loop.
 #pragma once
 
-#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -24,8 +23,7 @@ private:
     void commit(NodeId node, const std::string& boot_id);
 
     Leader& leader_;
-    std::map<NodeId, std::string> before_format_;  // heard while they could not be stored
-    std::optional<uint64_t> nodes_version_;        // of the next two
+    std::optional<uint64_t> nodes_version_;  // of the next two
     HostBoots boots_;
     std::set<NodeId> unchanged_;
     std::set<NodeId> committing_;

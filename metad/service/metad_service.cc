@@ -13,7 +13,6 @@
 #include "metad/chunks/repair/stray_copies.h"
 #include "metad/leader/cluster_settings.h"
 #include "metad/leader/export_rules.h"
-#include "metad/namespace/records/cluster.h"
 #include "metad/service/cluster_follower.h"
 #include "metad/service/mirror_service.h"
 #include "metad/service/node_service.h"
@@ -206,7 +205,13 @@ void MetadService::leadership_changed(bool ready) {
         ended_.push_back(std::exchange(leadership_, nullptr));
         loop_.post(lifetime_.guard([this] { std::exchange(ended_, {}); }));
     }
+    raise_.cancel();
     if (!ready) return;
+    const uint64_t reign = prng_.fork("raise " + consensus_.term().to_string()).next() | 1;
+    raise_.start(reign, [this] { begin_leadership(); });
+}
+
+void MetadService::begin_leadership() {
     LFS_LOG(info, "leading term {}", consensus_.term().value);
     leadership_ = std::make_shared<Leadership>(
         loop_, consensus_, state_, settings_, prng_.fork(consensus_.term().to_string()));
@@ -233,8 +238,9 @@ void MetadService::bootstrap() {
         command.cluster_id_low = cluster.cluster_id_low;
         command.default_replicas = cluster.default_replicas;
         command.min_write_replicas = cluster.min_write_replicas;
-        command.format =
-            static_cast<uint32_t>(record::Format::load(settings_.cluster->records()).number);
+        // This metad's replica of group 0 may not have applied the raise yet (I46).
+        command.format = std::max(static_cast<uint32_t>(settings_.cluster->state.format().number),
+                                  own_release().oldest_format);
         command.group = settings_.group;
     }
     wire::CommandOpUnion op;

@@ -10,6 +10,7 @@
 
 #include "common/base/lifetime.h"
 #include "common/rpc/server.h"
+#include "metad/service/format_raise.h"
 #include "metad/service/leader.h"
 #include "metad/service/volume_directions.h"
 
@@ -80,6 +81,7 @@ private:
     struct Leadership;
 
     void leadership_changed(bool ready);
+    void begin_leadership();
     void bootstrap();
     void greet();
     void serve_early();
@@ -95,6 +97,7 @@ private:
     std::shared_ptr<Leadership> leadership_;
     std::vector<std::shared_ptr<Leadership>> ended_;
     Lifetime lifetime_;
+    FormatRaise raise_{loop_, consensus_, state_};
     VolumeDirections directions_;
     DiskRoom disk_;
     ExportRules file_exports_;

@@ -163,9 +163,7 @@ void MirrorService::evict_dead_daemons() {
 void MirrorService::release_if_full() {
     constexpr Nanos kCheckEvery = 5 * kSecond, kStalledAfter = 10 * kMinute;
     constexpr uint64_t kFullShare = 33;
-    if (leader_.loop.now() - space_checked_at_ < kCheckEvery ||
-        !leader_.format().has(Feature::mirror_resync))
-        return;
+    if (leader_.loop.now() - space_checked_at_ < kCheckEvery) return;
     space_checked_at_ = leader_.loop.now();
     if (hears_program() && report_.trouble.empty()) worked_at_ = space_checked_at_;
     if (space_checked_at_ - worked_at_ < kStalledAfter ||

@@ -76,7 +76,6 @@ void NamespaceService::handle_mutation(const RpcPeer& peer, const RpcRequest& re
         if (auto* make = run->mutation.op.AsMake())
             make->open_flags |= static_cast<uint32_t>(wire::OpenFlags::write);
     }
-    strip_for_format(leader_.format(), &run->mutation);
     confine_quota_exemption(leader_.clients, &run->mutation);
     const char* name =
         run->mutation.batch ? "Batch" : wire::EnumNameMutationOp(run->mutation.op.type);
@@ -300,10 +299,6 @@ MutationPhase NamespaceService::validate(const RunningPtr& run) {
         if (!run->takes_all_leases || sessions_.fencing().data_settled(ino)) continue;
         run->unsettled = ino;
         return run->restart(RestartAfter::data_settled);
-    }
-    if (auto reply = answer_early_mark(leader_, run->mutation)) {
-        run->reply = std::move(*reply);
-        return Phase::answer;
     }
     if (sessions_.gates().stops(run->mutation, run->gate)) return run->restart(RestartAfter::gate);
     const Status safe = run->replays

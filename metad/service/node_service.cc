@@ -36,9 +36,9 @@ Bytes error_of(Errc code, const std::string& text, NodeId leader, const std::str
     return wire::encode<Reply>(reply);
 }
 
-wire::ApplyNodeT command_of(const wire::RegisterT& op, bool with_boot_id) {
+wire::ApplyNodeT command_of(const wire::RegisterT& op) {
     wire::ApplyNodeT command;
-    if (with_boot_id) command.boot_id = op.boot_id;
+    command.boot_id = op.boot_id;
     command.node = op.node;
     command.role = static_cast<uint8_t>(Role::chunkd);
     command.uuid_high = op.uuid_high;
@@ -161,7 +161,7 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
         return responder.reply_ok(error_of<wire::RegisterReply>(
             Errc::unavailable, "the cluster is being set up", NodeId{}, ""));
     }
-    wire::ApplyNodeT command = command_of(op, leader_.format().has(Feature::host_identity));
+    wire::ApplyNodeT command = command_of(op);
     const NodeId id{op.node};
     LiveNode* live = leader_.chunkds.nodes.find(id);
     DiskLogs logs = live ? live->disk_logs : DiskLogs();

@@ -127,8 +127,7 @@ void OldMetadata::begin_generation(uint64_t generation) {
     const auto unlocated = record::UnlocatedChunks::load(leader_.records());
     const ChunkId last = leader_.state.last_chunk();
     const bool is_noted = unlocated && (unlocated->last_restored == last || is_unused_generation());
-    if (!is_noted && leader_.format().has(Feature::chunk_relinking))
-        return note(record::UnlocatedChunks{last}.save());
+    if (!is_noted) return note(record::UnlocatedChunks{last}.save());
     const ClusterRow cluster = leader_.state.cluster();
     wire::ApplyBootstrapT command;
     command.cluster_id_high = cluster.cluster_id_high;

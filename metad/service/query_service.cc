@@ -264,8 +264,7 @@ void QueryService::answer_query(Asked& asked, const wire::AttrT* shown) {
             reply.lease = wire::LeaseMode::write;
             reply.is_private = list->scope == wire::LeaseScope::only_private;
             // Shifting may squash an id in an ACL, which the client would show unchanged (N4).
-            reply.logs_acls = leader_.format().has(Feature::logged_acls) &&
-                              !ExportGuard(leader_.clients, session).hides_ids();
+            reply.logs_acls = !ExportGuard(leader_.clients, session).hides_ids();
             sessions_.directories().add_quotas(InodeId{list->ino}, &reply);
         }
     } else {

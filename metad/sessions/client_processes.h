@@ -7,7 +7,7 @@
 //   - began after the silence, and has the same machine ID and host name but another boot ID.
 // Cloned images share the machine ID and name, but the address only behind NAT.
 //
-// From Feature::orphan_holders on, processes and findings are recorded for later leaders.
+// Processes and findings are recorded for later leaders.
 // single-thread: the metad loop.
 #pragma once
 

@@ -70,8 +70,7 @@ public:
                   const wire::AttrT& now)
         : clients_(clients), session_(session), batch_(batch), now_(now), ino_{now.ino} {
         const auto seen = std::ranges::find(batch.seen, now.ino, &wire::InodeVersion::ino);
-        if (seen != batch.seen.end() && clients.leader.format().has(Feature::last_changes))
-            seen_version_ = seen->version();
+        if (seen != batch.seen.end()) seen_version_ = seen->version();
     }
 
     bool has_foreign_change() const {
@@ -157,7 +156,7 @@ bool would_lose_data(const Clients& clients, const wire::AttrT& source, const wi
 }  // namespace
 
 bool has_unknown_files(const Clients& clients, SessionId session) {
-    if (!session || !clients.leader.format().has(Feature::last_changes)) return false;
+    if (!session) return false;
     const LiveSession* live = clients.sessions.find(session);
     if (live && live->known && live->attached && live->lapse == Lapse::none) return false;
     if (record::StopConfirmation::exists(clients.leader.records(), session)) return false;
@@ -168,13 +167,13 @@ bool has_unknown_files(const Clients& clients, SessionId session) {
 }
 
 bool is_unknown_writer(const LeaderCore& leader, SessionId session, const wire::AttrT& file) {
-    return S_ISREG(file.mode) && file.size == 0 && leader.format().has(Feature::last_changes) &&
+    return S_ISREG(file.mode) && file.size == 0 &&
            leader.state.last_change(InodeId{file.ino}).session != session;
 }
 
 // No leader knows the files of a session that went silent together with the previous leader, so
-// the empty files that it changed last are suspect. An older client may have written any other
-// earlier empty file too: those are suspect while the session is missing or dormant.
+// the empty files that it changed last are suspect. It may also have written any other earlier
+// empty file: those are suspect while the session is missing or dormant.
 bool may_be_incomplete(const Clients& clients, const wire::AttrT& file) {
     if ((file.flags & InodeFlags::kMayLackData) != 0) return true;
     if (!S_ISREG(file.mode) || file.size > 0) return false;
@@ -183,9 +182,7 @@ bool may_be_incomplete(const Clients& clients, const wire::AttrT& file) {
     const Nanos elected =
         clients.leader.loop.wall_now() - (clients.leader.loop.now() - clients.leader.since);
     if (file.ctime_ns > elected) return false;
-    if (clients.leases.expects_strangers() &&
-        clients.leader.format().has(Feature::incomplete_files))
-        return true;
+    if (clients.leases.expects_strangers()) return true;
     using record::DormantSession;
     return std::ranges::any_of(
         DormantSession::load_all(clients.leader.records()), [&](const auto& one) {
@@ -262,7 +259,6 @@ Status check_replacement(Clients& clients, SessionId session, const wire::Mutati
 
 // The caller's next command, which releases the files, follows these in the log.
 void mark_incomplete(LeaderCore& leader, const std::vector<InodeId>& inodes) {
-    if (!leader.format().has(Feature::incomplete_files)) return;
     for (auto next = inodes.begin(); next != inodes.end();) {
         wire::ApplyTakeT command;
         for (; next != inodes.end() && command.incomplete.size() < kMarkedPerCommand; ++next) {
@@ -275,19 +271,6 @@ void mark_incomplete(LeaderCore& leader, const std::vector<InodeId>& inodes) {
         op.Set(std::move(command));
         leader.propose(std::move(op), [](const Result<wire::MetaReplyT>&) {});
     }
-}
-
-void strip_for_format(ClusterFormat format, wire::MutationT* mutation) {
-    if (format.has(Feature::data_pending)) return;
-    const auto strip = [format](wire::MutationOpUnion& op) {
-        if (auto* make = op.AsMake()) make->data_pending = false;
-        if (auto* commit = op.AsCommitWrite(); commit && !format.has(Feature::incomplete_files))
-            commit->incomplete = false;
-    };
-    strip(mutation->op);
-    if (!mutation->batch) return;
-    if (!format.has(Feature::dormant_sessions)) mutation->batch->replay = false;
-    for (const auto& logged : mutation->batch->ops) strip(logged->op);
 }
 
 }  // namespace lumeofs::metad

@@ -5,9 +5,9 @@
 //       acknowledged, and never gives a name or a set-ID bit to contents that another has written.
 //   R3  A file that may lack acknowledged data never replaces a file that has data.
 //
-// From format 3 on, both rest on each inode's LastChange. Timestamps decide only for older formats
-// and clients. If an inode has a foreign change, R2 compares only what the operation concerns with
-// what its client saw. docs/design/METADATA.md has the argument.
+// Both rest on each inode's LastChange. Timestamps decide only for an inode that the client has not
+// seen. If an inode has a foreign change, R2 compares only what the operation concerns with what
+// its client saw. docs/design/METADATA.md has the argument.
 // single-thread: the metad loop.
 #pragma once
 
@@ -36,8 +36,5 @@ void keep_suspicion(Clients& clients, const std::vector<InodeId>& inodes);
 
 // Flags the empty files among `inodes`, whose writer does not respond.
 void mark_incomplete(LeaderCore& leader, const std::vector<InodeId>& inodes);
-
-// Clears the fields that metads of this format would apply differently.
-void strip_for_format(ClusterFormat format, wire::MutationT* mutation);
 
 }  // namespace lumeofs::metad

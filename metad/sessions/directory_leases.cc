@@ -118,8 +118,7 @@ void DirectoryLeases::note_request(SessionId session, InodeId ino) {
 bool DirectoryLeases::is_in_scope(SessionId session, InodeId directory, wire::LeaseScope scope) {
     const auto created = creators_.extract(directory);
     if (scope == wire::LeaseScope::only_private) return created && created.mapped() == session;
-    return scope == wire::LeaseScope::any_directory ||
-           !leader_.format().has(Feature::directory_lease_scope);
+    return scope == wire::LeaseScope::any_directory;
 }
 
 bool DirectoryLeases::grant(SessionId session,
@@ -139,10 +138,7 @@ bool DirectoryLeases::grant(SessionId session,
         if (paused || directory.nlink == 0 || leases.is_open(ino) ||
             !leases.grantable(session, ino) || !calm)
             return false;
-        const bool counted =
-            !leader_.format().has(Feature::quota_loans) &&
-            (leader_.state.has_owner_quotas() || !leader_.state.quotas_over(ino).empty());
-        if (counted || gates_.bars_lease(session, ino)) return false;
+        if (gates_.bars_lease(session, ino)) return false;
         // The holder could change the permissions in its log.
         const InodeId permissions = wire::permission_lease_of(ino);
         clients_.readers.recall_all_but(session, permissions, now);

@@ -16,7 +16,6 @@
 // A flush ends a private lease; a `sole_writer` mount keeps its lease. Changes, opens and too
 // frequent queries revoke it. Then it is not given for a while, and for longer each time that this
 // recurs [39].
-// Before Feature::quota_loans, none is given below a quota, or while an owner has one.
 // single-thread: the metad loop.
 #pragma once
 

@@ -72,8 +72,8 @@ void DormantSessions::on_silent(SessionId id) {
         return;
     }
     const auto row = leader_.state.session(id);
-    if (!leader_.format().has(Feature::dormant_sessions) || session->evicted ||
-        (row && row->mount == wire::kGatewayClient) || (session->known && !session->outage.resumes))
+    if (session->evicted || (row && row->mount == wire::kGatewayClient) ||
+        (session->known && !session->outage.resumes))
         return fencing_.end(id, "it has been silent for too long");
     if (session->lapse != Lapse::committed) return fencing_.lapse(id);
     if (!row || fencing_.is_proposing(id) || !clients_.chunkds.fence_in_force(row->fence_number))
@@ -133,18 +133,12 @@ bool DormantSessions::has_lost_locks(const LiveSession& session, InodeId ino) co
     return row && row->lapsed != 0 && leader_.state.taken(ino).value_or(UINT64_MAX) > row->lapsed;
 }
 
-Status DormantSessions::resume(LiveSession& session,
-                               const wire::AttachT& op,
-                               std::vector<uint64_t>* lost_locks) {
+Status DormantSessions::resume(LiveSession& session, std::vector<uint64_t>* lost_locks) {
     const SessionId id = session.id;
-    session.outage.resumes = op.resumes;
+    session.outage.resumes = true;
     session.outage.hung_up = session.outage.seems_dead = false;
     if (!find(id)) return {};
     clients_.leases.set_dormant(id, false);
-    if (!op.resumes) {
-        is_asleep(id) ? fencing_.end(id, "its client cannot resume") : hooks_.evict(id);
-        return Status(Errc::unavailable, "the session is being ended");
-    }
     if (is_asleep(id)) {
         record_dormancy(id, Phase::waking);
         return Status(Errc::unavailable, "the session is being resumed");
@@ -183,7 +177,7 @@ void DormantSessions::watch_locks() {
     for (auto& [id, session] : clients_.sessions) {
         LiveSession::Outage& outage = session.outage;
         outage.seems_dead = outage.hung_up && outage.resumes &&
-                            leader_.format().has(Feature::dormant_sessions) &&
+
                             fencing_.silence(session.last_renewed) > leader_.settings.client_lease;
     }
     locks_.tick();

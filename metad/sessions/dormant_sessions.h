@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// DormantSessions: lets a silent session resume for a day (Feature::dormant_sessions).
+// DormantSessions: lets a silent session resume for a day.
 //
 //   R1  A dormant session delays nobody, and resumes with nothing that another session has had.
 //
@@ -37,7 +37,6 @@ class DormantSessions {
 public:
     struct Hooks {  // into SessionService
         Task tick_sessions;
-        std::function<void(SessionId)> evict;
         std::function<bool(const LiveSession&)> has_forfeited;
     };
 
@@ -61,7 +60,7 @@ public:
     void peer_closed(const RpcPeer* peer);
     void on_silent(SessionId id);
     // An error refuses the Attach; Errc::nolck comes with `lost_locks`.
-    Status resume(LiveSession& session, const wire::AttachT& op, std::vector<uint64_t>* lost_locks);
+    Status resume(LiveSession& session, std::vector<uint64_t>* lost_locks);
     void tick();
 
 private:

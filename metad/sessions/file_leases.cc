@@ -85,7 +85,7 @@ void FileLeases::open(SessionId id, const wire::OpenT& op, const Answer& answer)
     clients_.leases.add_opener(id, ino, writer);
     if (writer) programs_.admit(id, ino, FileUse::write);
     if (executes) programs_.admit(id, ino, FileUse::execute);
-    const bool shares = op.shares && !writer && leader_.format().has(Feature::shared_leases);
+    const bool shares = op.shares && !writer;
     const LeaseTable::Looked go = leader_.guarded([=, this](const wire::AttrT* shown) {
         LiveSession* session = clients_.sessions.active(id);
         if (session == nullptr)
@@ -120,8 +120,7 @@ void FileLeases::open_batch(SessionId id, const wire::OpenT& op, const Answer& a
     if (op.batch.size() > kMaxOpensPerBatch)
         return answer(session_error(Errc::inval, "too many files in one batch of opens"));
     // Speculation would use up, or else evade, a key's limit on operations.
-    if (!leader_.format().has(Feature::shared_leases) || !may_cache(*session) ||
-        leader_.passes.is_limited(session->credential))
+    if (!may_cache(*session) || leader_.passes.is_limited(session->credential))
         return answer(session_error(Errc::nfile, "this session may not open files ahead"));
     const Task again = [=, this] { open_batch(id, op, answer); };
     if (hold_back_.defers(again)) return;
@@ -205,9 +204,7 @@ void FileLeases::acquire(SessionId id, const wire::AcquireLeaseT& op, const Answ
     if (!is_allowed(id, ino, writes, answer) || directories_.revoke_covers(id, {ino}, again))
         return;
     if (!fencing_.data_settled(ino)) return fencing_.when_data_settled(ino, again);
-    const bool shares = !writes && leader_.format().has(Feature::shared_leases);
-    const bool splits = writes && leader_.format().has(Feature::partial_leases) &&
-                        clients_.leases.written_by_other(id, ino);
+    const bool splits = writes && clients_.leases.written_by_other(id, ino);
     const ChunkSpan wanted = splits ? ChunkSpan::of(op) : ChunkSpan{};
     const Task go = leader_.guarded([=, this] {
         LiveSession* session = clients_.sessions.active(id);
@@ -225,8 +222,7 @@ void FileLeases::acquire(SessionId id, const wire::AcquireLeaseT& op, const Answ
         // A stream needs the following chunks next.
         const uint32_t last_full = std::max(ChunkSpan::index_of(attr->size), 1U) - 1;
         const ChunkSpan span = leases.widened(id, ino, required_span(attr, wanted), last_full);
-        if (op.transient || shares || leases.only_opener(id, ino))
-            grant_lease(clients_, id, *attr, mode, span);
+        grant_lease(clients_, id, *attr, mode, span);
         wire::MetaReplyT reply;
         reply.attr = std::make_unique<wire::AttrT>(*attr);
         describe_lease(clients_, *session, ino, &reply);
@@ -235,7 +231,7 @@ void FileLeases::acquire(SessionId id, const wire::AcquireLeaseT& op, const Answ
         answer(reply);
     });
     if (writes) return claim_for_writing(id, ino, wanted, go);
-    clients_.leases.claim(id, ino, shares ? Claim::share : Claim::data, leader_.loop.now(), go);
+    clients_.leases.claim(id, ino, Claim::share, leader_.loop.now(), go);
 }
 
 void FileLeases::fill_layout(SessionId id, InodeId ino, bool writable, wire::MetaReplyT* reply) {

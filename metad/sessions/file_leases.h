@@ -5,8 +5,7 @@
 //       from the chunk with the file's end onwards. So only one session grows the file.
 //   F8  A batch of opens recalls nothing and waits for no session. It skips such files.
 //
-// Leases are shared or split only from cluster format 2, because an older leader could not take
-// them over. An open revokes a write lease of the whole file, so its holder learns of the sharing.
+// An open revokes a write lease of the whole file, so its holder learns of the sharing.
 // single-thread: the metad loop.
 #pragma once
 

@@ -40,11 +40,10 @@ void OpenFileRegister::reset(SessionId id, Files& files) {
     files = std::move(fresh);
 }
 
-void OpenFileRegister::attached(SessionId id, bool reports) {
+void OpenFileRegister::attached(SessionId id) {
     Files& files = sessions_[id];
     reset(id, files);
-    files.reports = reports;
-    if (!reports) return;
+    files.reports = true;
     for (const InodeId ino : clients_.leases.opened_by(id))
         files.open.insert(files.open.end(), ino);
 }
@@ -87,7 +86,7 @@ bool OpenFileRegister::may_use(SessionId id, InodeId ino) const {
     const auto found = sessions_.find(id);
     if (session->attached || found == sessions_.end()) return true;
     const Files& files = found->second;
-    // Release 0.2.0 sends no reports, and gave up all files after a reset.
+    // A session that has not attached to this leader has not said which files it uses.
     if (!files.reports && !session->outage.hung_up) return true;
     return files.open.contains(ino) || files.requested.contains(ino) ||
            files.requested_before.contains(ino) ||

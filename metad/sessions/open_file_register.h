@@ -5,10 +5,9 @@
 //   R5  No leader frees a file that is recorded as open, unless its session has closed it, has
 //       ended or has forfeited it (orphan_keeper.h).
 //
-// An Attach declares the open files, and each renewal reports the changes. From
-// Feature::orphan_holders on, they are recorded once per beat, for all sessions together. The
-// current leader also counts the files that were requested since the last two renewals or are open
-// for writing, and records them when the session becomes dormant.
+// An Attach declares the open files, and each renewal reports the changes. They are recorded once
+// per beat, for all sessions together. The current leader also counts the files that were requested
+// since the last two renewals or are open for writing, and records them when the session becomes dormant.
 // single-thread: the metad loop.
 #pragma once
 
@@ -25,7 +24,7 @@ public:
     // `is_gone`: the session has ended, or has forfeited its files.
     OpenFileRegister(Clients& clients, std::function<bool(SessionId)> is_gone);
 
-    void attached(SessionId id, bool reports);  // after the lease table has its declaration
+    void attached(SessionId id);                // after the lease table has its declaration
     void requested(SessionId id, InodeId ino);  // an open or a lock
     void renewed(const LiveSession& session, const wire::RenewT& op, wire::MetaReplyT* reply);
     // False if this opener of the lease table does not respond, and had only cached the file.
@@ -39,7 +38,7 @@ private:
         std::set<InodeId> requested;  // since the last renewal
         std::set<InodeId> requested_before;
         uint64_t last_report = 0;
-        bool reports = false;
+        bool reports = false;    // it has attached to this leader
         bool is_absent = false;  // `recorded` is from an earlier leader
         bool is_dormant = false;
         bool has_changed = false;  // `open` may differ from `recorded`

@@ -69,8 +69,7 @@ void register_recovery_directory(Clients& clients,
         return done(Status(Errc::inval, "this is not a valid recovery directory"));
     mutation->caller->ids.reset();
     mutation->caller->check = false;
-    if (!clients.leader.format().has(Feature::recovery_directories) ||
-        record::RecoveryDirectory::exists(clients.leader.records(), InodeId{root}, make.name) ||
+    if (record::RecoveryDirectory::exists(clients.leader.records(), InodeId{root}, make.name) ||
         !make_room_in_register(clients.leader))
         return done({});
     clients.leader.propose(record::RecoveryDirectory{InodeId{root}, make.name}.save(), done);

@@ -16,7 +16,7 @@ constexpr Nanos kInquiryRepeat = 250 * kMillisecond;
 
 bool RunningPrograms::can_answer(SessionId id) const {
     const LiveSession* session = clients_.sessions.active(id);
-    return session != nullptr && session->reports_use &&
+    return session != nullptr &&
            leader_.loop.now() < session->last_renewed + leader_.settings.client_lease;
 }
 

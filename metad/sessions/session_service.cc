@@ -28,7 +28,7 @@ void extend_recalls(Clients& clients, SessionId id, const wire::ObeyingT& op) {
 
 // Moves a session to a key of the same origin. The result makes the client repeat its Attach.
 Status rekey(Clients& clients, SessionFencing& fencing, SessionId id, uint64_t credential) {
-    if (clients.leader.format().has(Feature::key_replacement) && !fencing.is_proposing(id)) {
+    if (!fencing.is_proposing(id)) {
         wire::ApplyOpenSessionT command;
         command.rekeys = id.value;
         command.credential = credential;
@@ -64,15 +64,12 @@ SessionService::SessionService(Clients& clients, ReportChunk report_chunk)
     recovery_.check();
 }
 
-// An export of the configuration is that of the address from which the session has attached.
 LiveSession* SessionService::asker_of(const RpcPeer& peer,
                                       SessionId id,
                                       const Responder& responder) {
     LiveSession* session = clients_.session_of(peer, id);
     // An earlier connection may still deliver a mutation that the client has withdrawn since.
-    const bool is_elsewhere = session && session->peer.get() != &peer &&
-                              (session->outage.resumes || !leader_.settings.exports->empty());
-    if (session && session->attached && !is_elsewhere) return session;
+    if (session && session->attached && session->peer.get() == &peer) return session;
     const Status why =
         session ? Status(Errc::unavailable, "attach first") : dormant_.why_inactive(id);
     responder.reply_ok(error_reply(why.code(), why.text()));
@@ -306,7 +303,7 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
         session.declared_bytes += KeyMemory::bytes_of(session.declared.emplace_back(*open));
     if (op.more) return answer({});
     std::vector<uint64_t> lost_locks;
-    if (const Status wait = dormant_.resume(session, op, &lost_locks); !wait.is_ok()) {
+    if (const Status wait = dormant_.resume(session, &lost_locks); !wait.is_ok()) {
         wire::MetaReplyT refusal = session_error(wait);
         refusal.lost = std::move(lost_locks);
         return answer(refusal);
@@ -323,16 +320,15 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     session.peer = peer;
     session.exported = std::move(*exported);
     session.news.wanted = op.directory_news;
-    session.reports_use = op.reports_use;
     directories_.declare_cached(session);
     // A lease that was granted in an answer which the client had not got when it sent this is not
     // declared and ends below: a repeat of the request must not be told of it again.
     session.answered.clear();
     session.locks_serial = std::max(session.locks_serial, op.locks_serial);
     const std::vector<InodeId> lost = declare(session);
-    orphans_.open_files().attached(id, op.reports_opens);
+    orphans_.open_files().attached(id);
     orphans_.processes().attached(session, op.process.get());
-    session.outage = {.resumes = op.resumes};
+    session.outage = {.resumes = true};
     locks_.stop_expecting(id);
     if (lost.size() > kLostMax) {
         fencing_.end(id, "others have had more of its leases than an answer can say");

@@ -102,7 +102,6 @@ private:
         locks_,
         fencing_,
         {.tick_sessions = [this] { tick(); },
-         .evict = [this](SessionId id) { evict(id, [] {}); },
          .has_forfeited = [this](const LiveSession& one) { return orphans_.has_forfeited(one); }}};
     LoanRecalls loans_{clients_, fencing_};
     OrphanKeeper orphans_{clients_, dormant_};

@@ -31,13 +31,10 @@ void change_confirmation(Clients& clients, LiveSession& session, const RecordCha
 uint64_t note_stop_report(Clients& clients, LiveSession& session, const wire::RenewT& renewal) {
     const uint64_t stop = stop_in_force(clients.leader);
     LiveSession::Stop& state = session.stop;
-    state.can_confirm = renewal.confirms_stops;
-    const bool has_heard = !state.can_confirm || renewal.stop == stop;
-    const bool holds = state.can_confirm ? !renewal.holding.empty() : renewal.unwritten_bytes > 0;
+    const bool has_heard = renewal.stop == stop, holds = !renewal.holding.empty();
     state.claimed = has_heard && !holds ? stop : 0;
     state.holding = has_heard ? excerpt(renewal.holding, kHoldingTextMax) : "";
     if (stop != 0 && !(has_heard && holds)) return stop;
-    state.confirmed = 0;
     if (!state.is_recording &&
         record::StopConfirmation::exists(clients.leader.records(), session.id))
         change_confirmation(clients, session, record::StopConfirmation{session.id}.erase());
@@ -52,12 +49,8 @@ void accept_stop_confirmations(Clients& clients) {
         LiveSession::Stop& state = session.stop;
         const bool claims = state.claimed == stop || planted_bug("metad.stop_trusts_no_lease");
         if (!claims || session.ending || writers.contains(id)) continue;
-        if (!state.can_confirm) {
-            if (session.lapse == Lapse::none) state.confirmed = stop;
-        } else if (!clients.leader.format().has(Feature::confirmed_stops)) {
-            state.confirmed = stop;
-        } else if (!state.is_recording &&
-                   !record::StopConfirmation::exists(clients.leader.records(), id)) {
+        if (!state.is_recording &&
+            !record::StopConfirmation::exists(clients.leader.records(), id)) {
             change_confirmation(clients, session, record::StopConfirmation{id}.save());
             if (++proposed == kConfirmationsPerTick) break;
         }
@@ -65,9 +58,8 @@ void accept_stop_confirmations(Clients& clients) {
 }
 
 bool has_confirmed_stop(const LeaderCore& leader, const LiveSession& session) {
-    if (!session.stop.holding.empty()) return false;
-    return record::StopConfirmation::exists(leader.records(), session.id) ||
-           (session.stop.confirmed != 0 && session.stop.confirmed == stop_in_force(leader));
+    return session.stop.holding.empty() &&
+           record::StopConfirmation::exists(leader.records(), session.id);
 }
 
 }  // namespace lumeofs::metad

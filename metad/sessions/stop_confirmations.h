@@ -1,18 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // The confirmations of clients that they hold nothing (client/holdings.h), for `cluster stop`.
 //
-//   C1  A session that has confirmed loses nothing when its host is switched off.
+//   H2  A session that has confirmed loses nothing when its host is switched off.
 //
 // Each reply to a renewal has the number of the stop in force. The client repeats it, and says what
 // it still holds. No write lease is granted during a stop, so an answer of "nothing" stays true.
 //
-// With Feature::confirmed_stops a confirmation counts once it is recorded, and so outlasts
-// elections and power cuts. The session gets no write lease until a renewal in a running cluster
-// has erased the record. So a client that was never heard again still holds nothing, also at the
-// next stop. In earlier formats only the present leader knows of a confirmation.
-//
-// An older client cannot confirm. Its own report of an empty buffer is accepted instead, once it
-// has returned all its leases and has lost none. That is never recorded, and is shown as such.
+// A confirmation counts once it is recorded, and so outlasts elections and power cuts. The session
+// gets no write lease until a renewal in a running cluster has erased the record. So a client that
+// was never heard again still holds nothing, also at the next stop.
 // single-thread: the metad loop.
 #pragma once
 

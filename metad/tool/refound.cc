@@ -8,6 +8,7 @@
 
 #include <filesystem>
 
+#include "common/base/release.h"
 #include "common/base/words.h"
 #include "common/env/daemon.h"
 #include "common/env/host_lookup.h"
@@ -15,7 +16,7 @@
 #include "common/wire/mirror.h"
 #include "metad/consensus/storage.h"
 #include "metad/namespace/apply/command_time.h"
-#include "metad/namespace/apply/format.h"
+#include "metad/namespace/records/cluster.h"
 #include "metad/namespace/records/nodes.h"
 #include "metad/namespace/records/restore.h"
 
@@ -32,7 +33,6 @@ Status order_adoption(Image& image, const LaterKeys& keys) {
     const uint64_t reign = system_random() | 1;
     uint64_t generation = image.state->cluster().generation;
     const Records records = image.state->records();
-    const uint64_t format = image.state->format().number;
     if (const auto outdated = record::OutdatedMetadata::load(records))
         generation = std::max(generation, outdated->generation);
     if (const auto adoption = record::Adoption::load(records))
@@ -40,15 +40,15 @@ Status order_adoption(Image& image, const LaterKeys& keys) {
     if (++generation >> kGenerationBits != 0)
         return Status(Errc::conflict, "all 64 generations of this cluster are used up");
     const auto apply = [&](const RecordChange& change) {
-        wire::CommandOpUnion op = change.command();
-        // Only the note of the restored time can be too new, and the cluster does without it.
-        return needed_format(op) > format ? Status() : image.command(std::move(op), now, reign);
+        return image.command(change.command(), now, reign);
     };
     const Nanos last = image.state->last_now_ns();
+    // As a leader would (metad/service/format_raise.h): the following records need that format.
+    if (const uint32_t oldest = own_release().oldest_format; image.state->format().number < oldest)
+        LFS_TRY(image.command(record::Format{oldest}.save().command(), last, reign));
     if (image.state->format().has(Feature::clock_corrections)) {
         LFS_TRY(apply(record::TrashTime{last - record::ClockOffset::load(records).offset}.save()));
-    } else if (const auto trash_time = trash_time_before_step(records, last, now);
-               trash_time && image.state->format().has(Feature::trash_clock)) {
+    } else if (const auto trash_time = trash_time_before_step(records, last, now)) {
         LFS_TRY(apply(*trash_time));
     }
     LFS_TRY(apply(record::Adoption{generation}.save()));
@@ -61,8 +61,7 @@ Status order_adoption(Image& image, const LaterKeys& keys) {
             LFS_TRY(apply(record::KeyGeneration{stage, number}.save()));
     }
     for (const auto& [metad, number] : keys.former_metads) {
-        if (number > restored.former_metads[metad] &&
-            image.state->format().has(Feature::retired_metad_keys))
+        if (number > restored.former_metads[metad])
             LFS_TRY(apply(record::FormerMetad{metad.first, metad.second, number}.save()));
     }
     for (auto [id, key] : keys.rows) {

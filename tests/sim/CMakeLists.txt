@@ -49,7 +49,8 @@ lumeo_seeds(swappers 1 20 deployers,only-namers,kill,pause-leader,reset,-all)
 lumeo_seeds(changes 2 60 changes,namers,kill-namers,cut-namers,kill,pause-leader,reset,brief,-all)
 lumeo_test(sim_changes_mixed_long sim LONG simulator SECONDS 150
     COMMAND ${sim} --jobs 1 --seeds 20 --faults changes,${bounded})
-lumeo_seeds(format_2 1 20 format-2,publishers,host-loss,cut-with-leader)
+lumeo_seeds(format_4 1 20 format-4,publishers,host-loss,cut-with-leader)
+lumeo_seeds(old_format 2 40 old-format,kill,pause-leader,reset,brief,-all)
 lumeo_seeds(restarts 6 300 only-restarts,-all)
 lumeo_test(sim_restarts_mixed_long sim LONG simulator SECONDS 150
     COMMAND ${sim} --jobs 1 --seeds 20 --faults restarts,${bounded})

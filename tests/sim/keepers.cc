@@ -66,11 +66,8 @@ private:
     }
 
     void set_up() {
-        metad::MetadServer* leader = cluster_.leader();
-        if (leader == nullptr) return soon(kSecond, [this] { begin(); });
-        const bool counts_blocks = leader->state().format().has(Feature::stored_sums);
-        if (kept_.quota_bytes == 0)
-            kept_.quota_bytes = kQuotaStrides * (counts_blocks ? kBlockSize : kStride);
+        if (cluster_.leader() == nullptr) return soon(kSecond, [this] { begin(); });
+        kept_.quota_bytes = kQuotaStrides * kBlockSize;
         const auto make_own = [this](InodeId dir) {
             kept_.quota = of_group_ ? kGroup.account() : dir;
             make_directory(dir, std::to_string(client_), [this](InodeId inside) {
@@ -153,9 +150,7 @@ private:
     void round() override {
         close(file_);
         if (made_ < kFiles) return make_file();
-        metad::MetadServer* leader = cluster_.leader();
-        const bool may_be_young = next_ < young_files_ && leader != nullptr &&
-                                  leader->state().format().has(Feature::trash_keeps_young);
+        const bool may_be_young = next_ < young_files_;
         if (next_ == kFiles || (!may_be_young && loop_.now() < old_from_))
             return soon(4 * kSecond, [this] { begin(); });
         const std::string name = std::to_string(next_++);

@@ -49,7 +49,7 @@ struct Kept {
     std::vector<std::shared_ptr<Snapshot>> snapshots;
     std::array<uint64_t, kClients> last_deposit = {};  // the newest name in each inbox
     InodeId quota;                                     // its account, once both limits are set
-    uint64_t quota_bytes = 0;                      // its limit, by the cluster format at the start
+    uint64_t quota_bytes = 0;                          // its limit
     std::map<InodeId, std::set<size_t>> visitors;  // the clients that have asked about a directory
     struct Loans {
         InodeId account;  // once its limit is set

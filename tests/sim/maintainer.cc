@@ -99,7 +99,7 @@ void Maintainer::check_confirmations() {
             continue;
         const std::string lost = lost_with_host(*process.vfs, process.vfs->status());
         if (!lost.empty())
-            cluster_.fail(fmt::format("C1: {} holds {} after a stop", process.name, lost));
+            cluster_.fail(fmt::format("H2: {} holds {} after a stop", process.name, lost));
     }
 }
 

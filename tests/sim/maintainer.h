@@ -2,7 +2,7 @@
 // Maintainer: the administrator of `--faults maintenance`.
 //
 // It stops and starts the cluster. A client whose confirmation the leader has accepted would lose
-// nothing with its host (C1). From the answer "stopped" until the next start, that holds for every
+// nothing with its host (H2). From the answer "stopped" until the next start, that holds for every
 // client with a session. It also adds export rules, which makes every client attach again. Each
 // leader must have all rules that were acknowledged (X1).
 // single-thread: the simulation.

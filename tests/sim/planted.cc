@@ -76,15 +76,16 @@ constexpr PlantedBug kPlanted[] = {
     {"client.overwrite_unannounced", 0, 1, "only-publishers,-all"},
     // Lost changes.
     {"client.loss_fences_nobody", 0, 1, "only-restarts,-all"},
-    {"client.marked_file_renamed", 0, 1, "only-restarts,format-2,-all"},
+    {"client.marked_file_renamed", 0, 1, "only-restarts,format-4,-all"},
     {"client.ledger_forgets_changes", 0, 1, "only-restarts,-all"},
     {"client.ledger_forgets_fences", 0, 1, "only-restarts,-all"},
     {"client.fence_binds_all_users", 0, 2, "only-restarts,-all"},
     {"client.full_volume_fenced", 0, 13, "only-restarts,-all"},
     {"client.synced_removal_logged", 0, 41, "only-restarts,-all"},
+    {"metad.serves_old_format", 0, 1, "old-format,-all"},
     // Running programs, uploads, `cluster stop` and export rules.
     {"metad.program_unprotected", 0, 1, "deployers,-all"},
-    {"client.use_survives_lapse", 0, 3, "deployers,client-sleeps,format-2,-all"},
+    {"client.use_survives_lapse", 0, 3, "deployers,client-sleeps,format-4,-all"},
     {"client.rewrite_unmarked", 0, 1, "deployers,-all"},
     {"metad.stopped_grants_leases", 0, 1, "deployers,maintenance,-all"},
     {"metad.stop_trusts_no_lease",

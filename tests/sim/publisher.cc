@@ -4,8 +4,6 @@
 // afterwards. All clients read the newest files, and all files at the end.
 #include <sys/stat.h>
 
-#include "common/base/cluster_format.h"
-#include "common/base/release.h"
 #include "tests/sim/keepers.h"
 
 namespace lumeofs::sim {
@@ -165,10 +163,6 @@ private:
         const auto check = [=, this, &file](const Result<Bytes>& bytes) {
             if (!bytes) return is_sound() ? lacks("cannot be read") : rest();
             if (*bytes == Bytes(file.size, file.byte)) return rest();
-            // Format 2 has no mark that fails an open.
-            if (bytes->empty() &&
-                own_release().newest_format < first_format_with(Feature::data_pending))
-                return lacks("is empty");
             cluster_.fail(wrong(fmt::format(
                 "has {} of its {} bytes", std::ranges::count(*bytes, file.byte), file.size)));
         };

@@ -22,7 +22,7 @@ constexpr uint64_t kRoomyDiskBytes = uint64_t{64} << 30;
 
 RestartFaults::Mix RestartFaults::mix_of(uint64_t seed, const Wishes& wishes) {
     const auto is_own = [](const std::string& name) {
-        return name == "only-restarts" || name == "format-2";
+        return name == "only-restarts" || name == "format-4";
     };
     if (!wishes.forbids("all") || !std::ranges::all_of(wishes.forced, is_own)) return {};
     switch (Prng(seed).fork("restart faults").below(6)) {

@@ -9,7 +9,6 @@
 
 #include "common/base/cluster_format.h"
 #include "common/base/log.h"
-#include "common/base/release.h"
 #include "metad/namespace/state_machine.h"
 #include "tests/sim/pending_files.h"
 #include "tests/sim/restart_faults.h"
@@ -213,14 +212,11 @@ private:
         const auto unmount = [](GuardedMount& mount) -> Command {
             return [&mount](const auto& done) { mount.unmount([done] { done(Status()); }); };
         };
-        const bool cluster_marks =
-            own_release().newest_format >= first_format_with(Feature::loss_marks);
         in_sequence({stage("the last barriers", reviews),
                      stage("reading the outcome", reads),
-                     stage("trying marked files", [this] { return try_links(mount_, true); }),
+                     stage("trying marked files", [this] { return try_links(mount_); }),
                      stage("unmounting", [=, this] { return unmount(mount_); }),
-                     stage("trying marks in the cluster",
-                           [=, this] { return try_links(other_, cluster_marks); }),
+                     stage("trying marks in the cluster", [this] { return try_links(other_); }),
                      stage("unmounting", [=, this] { return unmount(other_); })})(
             [this](const Status& status) {
                 if (!status.is_ok())
@@ -254,11 +250,10 @@ private:
     }
 
     // All fences have ended, so only a mark can refuse a link.
-    Command try_links(GuardedMount& mount, bool knows_marks) {
+    Command try_links(GuardedMount& mount) {
         std::vector<Command> commands;
         for (const LossBook::Change& change : book_.changes()) {
-            if (!knows_marks || !change.is_of_data() || !stored_.contains(change.ino) ||
-                !lacks_data(change))
+            if (!change.is_of_data() || !stored_.contains(change.ino) || !lacks_data(change))
                 continue;
             const std::string name = fmt::format("link-{}-{}", mount.id(), change.first);
             commands.push_back(plain_call(mount, [=, this](auto& vfs, const auto& done) {

@@ -5,7 +5,6 @@
 #include <memory>
 #include <vector>
 
-#include "common/base/release.h"
 #include "tests/sim/change_watch.h"
 #include "tests/sim/class_watch.h"
 #include "tests/sim/keepers.h"
@@ -17,21 +16,10 @@
 #include "tests/sim/restarts.h"
 #include "tests/sim/restore.h"
 #include "tests/sim/volumes.h"
-
-namespace lumeofs {
-namespace {
-
-Release& simulated_release() {
-    static Release release{"simulated", kOldestFormat, kNewestFormat};
-    return release;
-}
-
-}  // namespace
+#include "tests/support/world/simulated_release.h"
 
 // Replaces common/base/own_release.cc, so that a run can choose its cluster format.
-const Release& own_release() { return simulated_release(); }
-
-}  // namespace lumeofs
+const lumeofs::Release& lumeofs::own_release() { return sim::simulated_release(); }
 
 namespace lumeofs::sim {
 
@@ -55,6 +43,7 @@ public:
     Run(uint64_t seed, bool faults, const Wishes& wishes)
         : random_(Prng(seed).fork("run")),
           with_faults_(faults),
+          upgrades_(wishes.forces("old-format")),
           cluster_(seed,
                    {.chunkds = Trouble::chunkds(seed, wishes),
                     .clients = clients(seed, wishes),
@@ -100,6 +89,7 @@ public:
     RunResult run() {
         const Nanos began = cluster_.world.now();
         start_up();
+        if (good() && upgrades_) upgrade();
         if (good()) trouble();
         if (good()) wind_up();
         if (good() && trouble_.restores())
@@ -142,6 +132,7 @@ private:
 
     void step() {
         cluster_.world.run_until(cluster_.world.now() + kStep);
+        check_format();
         checkers_.tick();
         class_watch_.tick();
         if (!actors_.empty()) promises_.tick();
@@ -170,6 +161,25 @@ private:
             if (std::all_of(going_.begin(), going_.end(), [](bool going) { return going; })) return;
         }
         cluster_.fail("the cluster did not start: " + checkers_.unrest());
+    }
+
+    // Each metad stops at another point of the log. The chunkds and clients keep running.
+    void upgrade() {
+        for (uint64_t left = random_.between(10, 60); left > 0 && good(); --left) step();
+        for (size_t i = 0; i < kMetads; ++i) {
+            cluster_.crash(cluster_.metad(i), random_.chance(1, 2));
+            step();
+        }
+        simulated_release() = current_release();
+        for (size_t i = 0; i < kMetads; ++i) cluster_.start(cluster_.metad(i));
+    }
+
+    void check_format() {
+        metad::MetadServer* leader = cluster_.leader();
+        if (leader == nullptr || !leader->service().leadership()) return;
+        if (const uint64_t format = leader->state().format().number;
+            format < own_release().oldest_format)
+            cluster_.fail(fmt::format("I46: the leader serves in format {}", format));
     }
 
     void trouble() {
@@ -264,6 +274,7 @@ private:
 
     Prng random_;
     const bool with_faults_;
+    const bool upgrades_;
     Cluster cluster_;
     Checkers checkers_;
     ClassWatch class_watch_{cluster_};
@@ -285,7 +296,10 @@ private:
 }  // namespace
 
 RunResult run_seed(uint64_t seed, bool faults, const Wishes& wishes) {
-    simulated_release().newest_format = Trouble::format(seed, wishes);
+    const auto old = static_cast<uint32_t>(2 + seed % 2);
+    simulated_release() = wishes.forces("old-format")
+                              ? Release{"old", old, old}
+                              : Release{"simulated", kOldestFormat, Trouble::format(seed, wishes)};
     if (wishes.forces("volumes")) return run_volumes(seed, faults);
     Run run(seed, faults, wishes);
     return run.run();

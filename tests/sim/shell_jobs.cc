@@ -6,7 +6,6 @@
 #include <algorithm>
 
 #include "common/base/cluster_format.h"
-#include "common/base/release.h"
 #include "common/wire/footprint.h"
 #include "metad/namespace/state_machine.h"
 
@@ -144,12 +143,9 @@ public:
         if (was_unfenced() || !draft_.ino || resolve(release_) != tree_) return;
         // A rename that returns from memory does not wait for the data of closed files.
         const bool may_be_pending = dir_ != nullptr || host_.is_sole_writer;
-        const bool shows_pending =
-            own_release().newest_format >= first_format_with(Feature::data_pending);
         for (const Path* member : files_) {
             const StoredFile* file = find(stored, resolve(*member));
-            const bool is_pending =
-                file && (shows_pending ? file->is_pending : file->bytes.empty());
+            const bool is_pending = file && file->is_pending;
             if (!holds(file, kNew) && !(is_pending && may_be_pending))
                 fail(fmt::format("L3: {} was published without {}", release_.name, member->name));
         }

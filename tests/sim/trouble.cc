@@ -60,8 +60,8 @@ size_t Trouble::chunkds(uint64_t seed, const Wishes& wishes) {
 
 uint32_t Trouble::format(uint64_t seed, const Wishes& wishes) {
     if (wishes.forces("changes")) return kNewestFormat;
-    const bool drawn = !wishes.forbids("format-2") && Prng(seed).fork("format-2").chance(1, 8);
-    return drawn || wishes.forces("format-2") ? 2 : kNewestFormat;
+    const bool drawn = !wishes.forbids("format-4") && Prng(seed).fork("format-4").chance(1, 8);
+    return drawn || wishes.forces("format-4") ? 4 : kNewestFormat;
 }
 
 Trouble::Trouble(Cluster& cluster,

@@ -50,7 +50,7 @@ public:
     static std::vector<Row> with_programs(std::vector<Row> faults);
     // How many chunkds the run has.
     static size_t chunkds(uint64_t seed, const Wishes& wishes);
-    // Its cluster format: 2 in one run of eight.
+    // Its cluster format: 4 in one run of eight.
     static uint32_t format(uint64_t seed, const Wishes& wishes);
 
     Trouble(Cluster& cluster,

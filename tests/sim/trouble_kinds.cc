@@ -28,12 +28,13 @@ std::vector<Trouble::Row> Trouble::with_programs(std::vector<Row> faults) {
         {"only-publishers", kAlone, true, &Trouble::only_publishers, 0},
         {"deployers", kAlone, true, &Trouble::deployers, 0},
         {"maintenance", kAlone, true, &Trouble::maintenance, 0},
-        {"brief", kAlone, true, nullptr, 0},     // 5 to 10 s of dense faults, and less work
-        {"zones", kAlone, true, nullptr, 0},     // chunkds share zones, and restart in others
-        {"format-2", kAlone, true, nullptr, 0},  // see format()
-        {"volumes", kAlone, true, nullptr, 0},   // a run of its own: volumes.h
-        {"changes", kAlone, true, nullptr, 0},   // the change log is on: change_watch.h
-        {"restarts", kAlone, true, nullptr, 0},  // on two more clients: restarts.h
+        {"brief", kAlone, true, nullptr, 0},       // 5 to 10 s of dense faults, and less work
+        {"zones", kAlone, true, nullptr, 0},       // chunkds share zones, and restart in others
+        {"format-4", kAlone, true, nullptr, 0},    // see format()
+        {"old-format", kAlone, true, nullptr, 0},  // it starts in format 2 or 3: Run::upgrade()
+        {"volumes", kAlone, true, nullptr, 0},     // a run of its own: volumes.h
+        {"changes", kAlone, true, nullptr, 0},     // the change log is on: change_watch.h
+        {"restarts", kAlone, true, nullptr, 0},    // on two more clients: restarts.h
         {"only-restarts", kAlone, true, nullptr, 0},
         {"lockers", 4, true, &Trouble::lockers, 0},
         {"only-lockers", kAlone, true, &Trouble::only_lockers, 0},
@@ -390,8 +391,7 @@ void Trouble::outages() {
 
 void Trouble::deployers() {
     shared_.launchers = has_room();
-    shared_.uploaders =
-        has_room() && format(seed_, wishes_) >= first_format_with(Feature::content_replacement);
+    shared_.uploaders = has_room();
     shared_.actors_rest = true;
 }
 

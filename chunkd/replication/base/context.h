@@ -11,7 +11,6 @@
 
 #include "chunkd/replication/base/configuration.h"
 #include "chunkd/store/chunk_store.h"
-#include "common/base/cluster_format.h"
 #include "common/base/ids.h"
 #include "common/base/lifetime.h"
 #include "common/env/loop.h"
@@ -93,7 +92,6 @@ public:
     // Of the cluster: writes wait while the configuration has fewer members.
     virtual uint32_t min_write_replicas() const = 0;
     // All chunkds understand the features of this format.
-    virtual ClusterFormat format() const = 0;
     //   I29  With keys a chunkd takes epochs and members from metad alone. Another chunkd's word
     //        only makes it ask.
     virtual bool believes_peers() const = 0;

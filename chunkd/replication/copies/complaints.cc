@@ -26,7 +26,7 @@ void Complaints::about(std::vector<OtherCopy>& others, Nanos now) {
     for (OtherCopy& one : others) {
         if (one.failing_since == 0) continue;
         if (one.trouble == OtherCopy::Trouble::late) {
-            // Members of older releases report no progress, so their timeouts may only mean load.
+            // A timeout counts as silence only from a member that has answered on this link.
             const bool is_silent =
                 one.last_error == Errc::timedout ||
                 (one.last_error == Errc::timeout && host_.relay().is_supported(one.node));

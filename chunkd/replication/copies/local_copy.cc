@@ -111,7 +111,7 @@ Status LocalCopy::adopt(const Configuration& config, StatusDone done) {
 bool LocalCopy::gives_up_cut_block(const Configuration& config) {
     constexpr Nanos kRepairPatience = 30 * kSecond;
     const bool is_replaceable = config.is_member(host_.self()) && config.members.size() > 1;
-    if (is_replaceable || !host_.format().has(Feature::lost_blocks)) return false;
+    if (is_replaceable) return false;
     const Nanos now = host_.loop().now();
     if (cut_blocked_since_ == 0) cut_blocked_since_ = now;
     return now - cut_blocked_since_ >= kRepairPatience;

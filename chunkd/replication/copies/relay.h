@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Passes large payloads from member to member, so that a primary's link carries each byte once.
 //
-//   R1  Only the bytes take that path. Each member gets the write's name and checksums from the
+//   W1  Only the bytes take that path. Each member gets the write's name and checksums from the
 //       primary and acknowledges to the primary, so I9 and recovery are unchanged.
-//   R2  With keys, a member accepts relayed bytes only under the primary's seal.
-//   R3  A failed relay counts against nobody: the primary sends the payload itself.
+//   W2  With keys, a member accepts relayed bytes only under the primary's seal.
+//   W3  A failed relay counts against nobody: the primary sends the payload itself.
 //
 // single-thread: the chunkd loop.
 #pragma once
@@ -25,7 +25,7 @@ public:
 
     // --- as a primary
     void note_support(NodeId node) { usable_from_.try_emplace(node, 0); }
-    void forget(NodeId node) { usable_from_.erase(node); }  // it may return with an older release
+    void forget(NodeId node) { usable_from_.erase(node); }  // until it answers again
     void suspend(NodeId node);
     bool is_supported(NodeId node) const { return usable_from_.contains(node); }
     bool may_use(NodeId node) const;

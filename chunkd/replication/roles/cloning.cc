@@ -111,7 +111,7 @@ void Cloning::fetch(const Piece& piece) {
     salvage(origin_,
             piece.offset,
             piece.length,
-            host_.format().has(Feature::lost_blocks),
+
             lead_.guarded(fetched));
 }
 
@@ -154,7 +154,7 @@ void Cloning::load_wanted() {
             lead_.send_and_answer();
         };
         const NamedWrite& named = window.at(number);
-        salvage(origin_, named.offset, named.length, true, lead_.guarded(loaded));
+        salvage(origin_, named.offset, named.length, lead_.guarded(loaded));
     }
 }
 

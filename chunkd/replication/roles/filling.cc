@@ -81,8 +81,7 @@ void Filling::compare(bool start) {
     message.incarnation = host_.incarnation().value;
     message.fill = number_;
     message.start = start;
-    if (start && host_.format().has(Feature::chunk_families))
-        message.sharing_group = store::Sharing::group(host_.store(), copy_.chunk()).value;
+    if (start) message.sharing_group = store::Sharing::group(host_.store(), copy_.chunk()).value;
     message.first = next_block_;
     message.count = std::min(kCompareStep, static_cast<uint32_t>(kBlocksPerChunk - next_block_));
     // The checksums of a full step would be larger than a small chunk.

@@ -11,7 +11,7 @@
 //
 // A member whose replica may be on a missing disk counts as absent until that disk is mounted or
 // removed. It refuses the gather with Errc::not_found. A primary with a complete replica then has
-// it replaced at once, and any other keeps asking; so does a primary of release 0.2.0.
+// it replaced at once, and any other keeps asking.
 //
 // The findings last from primaryship to primaryship, until one serves or another node leads.
 // single-thread: the chunkd loop. Part of a Primaryship.

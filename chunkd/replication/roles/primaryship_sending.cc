@@ -130,7 +130,7 @@ void Primaryship::replicated(const Sent& sent, const RpcReply& rpc) {
     if (filling_ && filling_->joiner && other == &*filling_->joiner) {
         return filling_broke_off(errc);
     }
-    const bool relay_failed = sent.relayed && (errc == Errc::again || errc == Errc::corrupt);  // R3
+    const bool relay_failed = sent.relayed && (errc == Errc::again || errc == Errc::corrupt);  // W3
     if (relay_failed) host_.relay().suspend(sent.node);
     if (relay_failed || (errc == Errc::nodata && !std::exchange(other->lacks_origin, true))) {
         other->send_from(other->acked_count, other->acked);

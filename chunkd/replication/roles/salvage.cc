@@ -40,17 +40,16 @@ void confirm_loss(Origin& origin, uint64_t offset, uint64_t length, const Salvag
 void salvage(const std::shared_ptr<Origin>& origin,
              uint64_t offset,
              uint64_t length,
-             bool may_lose,
              const SalvageDone& done) {
     origin->ask({offset, length}, [=](const wire::ChunkReplyT& reply, Buffer bytes) {
-        if (length <= kBlockSize && reply.block_lost && may_lose)
+        if (length <= kBlockSize && reply.block_lost)
             return confirm_loss(*origin, offset, length, done);
         if (length <= kBlockSize || static_cast<Errc>(reply.errc) != Errc::corrupt)
             return done(write_from(reply, std::move(bytes)));
         const uint64_t half = (length / kBlockSize + 1) / 2 * kBlockSize;
-        salvage(origin, offset, half, may_lose, [=](const Result<NamedWrite>& head) {
+        salvage(origin, offset, half, [=](const Result<NamedWrite>& head) {
             if (!head) return done(head);
-            salvage(origin, offset + half, length - half, may_lose, [=](const auto& tail) {
+            salvage(origin, offset + half, length - half, [=](const auto& tail) {
                 done(tail ? concatenated(*head, *tail) : tail);
             });
         });

@@ -15,11 +15,9 @@ namespace lumeofs::replication {
 using SalvageDone = std::function<void(Result<NamedWrite>)>;
 
 // `offset` is the start of a block. The result has data, checksums and lost blocks.
-// Without `may_lose`, a lost block is Errc::corrupt.
 void salvage(const std::shared_ptr<Origin>& origin,
              uint64_t offset,
              uint64_t length,
-             bool may_lose,
              const SalvageDone& done);
 
 }  // namespace lumeofs::replication

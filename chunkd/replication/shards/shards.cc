@@ -42,8 +42,7 @@ void answer_error(const ChunkAnswer& answer, const Status& status) {
 
 }  // namespace
 
-store::Lineage shard_lineage(const ReplicaHost& host, const wire::OrderT& order) {
-    if (!host.format().has(Feature::chunk_families)) return {};
+store::Lineage shard_lineage(const wire::OrderT& order) {
     const wire::ChunkGrantT& chunk = *order.grant;
     if (order.shard_family != 0) return {ChunkId{~order.shard_family}, chunk.branch};
     return {ChunkId{~(chunk.family != 0 ? chunk.family : chunk.chunk)}, chunk.branch};

@@ -24,7 +24,7 @@ struct ShardOrder {
 };
 
 // The shards of a family's chunks form a family of their own.
-store::Lineage shard_lineage(const ReplicaHost& host, const wire::OrderT& order);
+store::Lineage shard_lineage(const wire::OrderT& order);
 
 class Shards {
 public:

@@ -156,7 +156,7 @@ void Reclaimer::wake() {
 }
 
 uint64_t Reclaimer::surplus() {
-    if (!can_punch_ || !disk_.options.punches_holes || !disk_.health.ok()) return 0;
+    if (!can_punch_ || !disk_.health.ok()) return 0;
     uint64_t kept = std::max(4 * disk_.options.home_step, 2 * disk_.options.fill_ahead);
     // On a full host, returned space cannot be taken back.
     if (disk_.space.growing_room() == 0) kept = std::max(kept, 2 * kChunkSize);

@@ -35,8 +35,7 @@ void ClassMover::place(ChunkId chunk, StorageClass wanted, const Placed& done) {
 }
 
 bool ClassMover::displaces(Disk& disk, const Access& access, const Task& retry) {
-    if (paused || !may_displace || access.use != Access::Use::write || disks_.size() < 2)
-        return false;
+    if (paused || access.use != Access::Use::write || disks_.size() < 2) return false;
     // The margin is for writes that are prepared and still wait for their primary.
     const uint64_t needed = std::min(access.length, kChunkSize) + kMaxIoBytes;
     if (disk.space().info().free_bytes >= needed || disk.units_needed(access) == 0) return false;

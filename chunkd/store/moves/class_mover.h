@@ -25,7 +25,6 @@ public:
     bool is_source(const Disk& disk) const;
 
     // All as in Mover, which sets them.
-    bool may_displace = false;
     bool paused = true;
     Task rolled_back;
 

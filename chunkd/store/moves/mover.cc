@@ -328,7 +328,6 @@ void Mover::set_paused(bool paused) {
     if (sweeps_->balancing || std::ranges::any_of(sweeps_->disks, is_draining)) sweeps_->restart();
 }
 
-void Mover::allow_displacement() { class_mover_.may_displace = true; }
 bool Mover::is_balancing() const { return sweeps_->balancing; }
 MoveProgress Mover::progress() const { return sweeps_->progress(); }
 

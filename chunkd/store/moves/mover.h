@@ -35,7 +35,6 @@ public:
     void set_balancing(bool balancing);
     bool is_balancing() const;
     void set_paused(bool paused);  // only the groups in transit go on
-    void allow_displacement();     // class_mover.h; needs Feature::storage_classes
     MoveProgress progress() const;
 
 private:

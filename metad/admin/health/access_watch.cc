@@ -66,9 +66,7 @@ void ask_export_files(Leader& leader,
 
 void record_former_metad(Leader& leader, NodeId metad) {
     const std::string address = leader.cluster->address_of(metad);
-    if (address.empty() || !leader.settings.keys ||
-        !leader.format().has(Feature::retired_metad_keys))
-        return;
+    if (address.empty() || !leader.settings.keys) return;
     const uint16_t newest = std::max(generation_called(leader.state, record::KeyStage::newest),
                                      leader.settings.keys->current().generation);
     leader.propose(record::FormerMetad{metad, host_of(address), newest}.save());
@@ -88,7 +86,7 @@ std::vector<record::FormerMetad> former_metads_with_key(const Leader& leader) {
 }
 
 void AccessWatch::tick(const std::map<std::string, Seen>& seen, const Facts* last_report) {
-    if (is_saving_ || !leader_.format().has(Feature::export_table)) return;
+    if (is_saving_) return;
     const auto stored = record::ExportTable::load(leader_.records());
     if (follow_files(stored, export_files(leader_, seen)) == stored) return save({}, last_report);
     is_saving_ = true;
@@ -109,8 +107,7 @@ void AccessWatch::save(const std::vector<ExportFile>& files, const Facts* last_r
     table = follow_files(std::move(table), files);
     const bool differs = digest_of(table.rules) != digest_of(stored.rules);
     follow_volumes(table.rules, leader_.cluster->map());
-    if (last_report && leader_.format().has(Feature::export_directories))
-        pin_rules(table.rules, *last_report, Repin::removed);
+    if (last_report) pin_rules(table.rules, *last_report, Repin::removed);
     if (table == stored) return;
     is_saving_ = true;
     const auto saved = [this, count = table.rules.size(), differs](const Status& status) {

@@ -33,7 +33,7 @@ Result<GarbageReply> parse_garbage(const ApiAnswer& answer);
 // GET /stats of a chunkd
 struct DiskFigures {
     Json reads, writes, p50_ms, p99_ms;  // only relayed
-    Json scrubbed_at;                    // null from release 0.2.0
+    Json scrubbed_at;
 };
 using DiskFiguresByPath = std::map<std::string, DiskFigures>;
 Result<DiskFiguresByPath> parse_disk_figures(const ApiAnswer& answer);
@@ -67,16 +67,16 @@ struct DaemonStatus {
     std::string start, http_address;
     std::optional<std::string> http_trouble;
     uint64_t clock_ms = 0;
-    Nanos certificate_expiry = 0;  // 0: no HTTPS, or release 0.2.0
+    Nanos certificate_expiry = 0;  // 0: no HTTPS
     bool is_open = false, debug_log = false;
-    std::map<std::string, Setting, std::less<>> settings;  // empty from release 3cbf8ef
+    std::map<std::string, Setting, std::less<>> settings;
     double io_latency_ms = 0;
-    std::string stalling;  // empty from release 3cbf8ef
+    std::string stalling;
 
     // Of a chunkd.
     double read_mbps = 0, write_mbps = 0;
     uint64_t bad_blocks = 0;
-    uint64_t repaired_blocks = 0;  // 0 from release 3cbf8ef
+    uint64_t repaired_blocks = 0;
     std::vector<ChunkBlock> first_bad_blocks;
 
     // Of a metad.

@@ -40,7 +40,6 @@ void GatewayRoster::note(const Json& report) {
                      .certificate_expiry = static_cast<Nanos>(expiry) * kSecond},
                     leader_.loop.now()};
 
-    if (!leader_.format().has(Feature::gateway_records)) return;
     const auto rows = record::Gateway::load_all(leader_.records());
     const auto old = std::ranges::find(
         rows, name, [](const record::Gateway& one) { return Name(one.host, one.url); });
@@ -55,7 +54,6 @@ void GatewayRoster::note(const Json& report) {
 
 void GatewayRoster::remove(const GatewayFacts& gateway, const std::function<void(Status)>& done) {
     heard_.erase({gateway.host, gateway.url});
-    if (!leader_.format().has(Feature::gateway_records)) return done({});
     leader_.propose(record::Gateway{gateway.host, gateway.url}.erase(), done);
 }
 

@@ -28,8 +28,7 @@ int beyond_majority(const Facts& facts, NodeId without) {
     return ready - (voters / 2 + 1);
 }
 
-// That any chunk of the node may be meant to have, in any volume. An older leader gives only a
-// lower bound.
+// That any chunk of the node may be meant to have, in any volume.
 size_t fewest_copies(const Facts& facts, NodeId node) {
     const auto& own = facts.count.sole_holders;
     size_t fewest = std::max<size_t>(facts.fewest_by_policy, own && !own->contains(node) ? 2 : 0);
@@ -40,9 +39,10 @@ size_t fewest_copies(const Facts& facts, NodeId node) {
             fewest = std::min<size_t>(fewest, 2);
             continue;
         }
+        // A volume that has not answered has no share.
         const Json stated = one.share["fewest_copies"];
-        const size_t bound = std::max<size_t>(one.share["spare_chunkds"].number() + 1, facts.least);
-        fewest = std::min<size_t>(fewest, stated.is_null() ? bound : stated.number());
+        fewest = std::min<size_t>(
+            fewest, stated.is_null() ? std::max<size_t>(facts.least, 1) : stated.number());
     }
     return fewest;
 }

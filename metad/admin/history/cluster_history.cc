@@ -2,13 +2,11 @@
 #include "metad/admin/history/cluster_history.h"
 
 #include "common/base/log.h"
-#include "common/base/words.h"
 
 namespace lumeofs::metad {
 namespace {
 
 constexpr size_t kHistoryPageBytes = size_t{32} << 10;
-constexpr uint64_t kOlderEventsPulled = 300;
 
 }  // namespace
 
@@ -73,7 +71,6 @@ void ClusterHistory::pull(const Task& then) {
 void ClusterHistory::pull_from(const ConsensusStatus::Member& peer, const Task& then) {
     const Json cursor = cursors_[peer.node];
     const auto answered = [=, this, sent = loop_.now()](const ApiAnswer& page) {
-        if (page.status == 404) return pull_from_older(peer, then);
         for (Journal* journal : journals_) {
             for (const Json& line : page.json[journal->name()].items())
                 journal->add({static_cast<Nanos>(line["at"].number()), line["text"].text()},
@@ -95,30 +92,6 @@ void ClusterHistory::pull_again(const ConsensusStatus::Member& peer, Nanos last_
     loop_.after(10 * kMillisecond + 9 * last_took, [this, peer, cursor = cursors_[peer.node]] {
         if (cursors_[peer.node].compact() == cursor.compact()) pull_from(peer, [] {});
     });
-}
-
-// A metad of release 0.2.0 has its own events and the last hour, in memory.
-void ClusterHistory::pull_from_older(const ConsensusStatus::Member& peer, const Task& then) {
-    const auto add_events = [=, this](const ApiAnswer& list) {
-        for (const Json& item : list.json["items"].items())
-            events_.add_listed(metad_name(peer.node), item, loop_.wall_now());
-        then();
-    };
-    asker_.ask(peer.address,
-               {"GET", "/events", {{"limit", kOlderEventsPulled}, {"own", true}}},
-               kSecond,
-               add_events);
-    if (peer.node != consensus_.leader()) return;
-    const auto add_points = [this](const ApiAnswer& list) {
-        for (const Json& point : list.json["items"].items()) {
-            series_.add_whole_point(point, loop_.wall_now());
-            older_point_ms_ = point["clock_ms"].number();
-        }
-    };
-    asker_.ask(peer.address,
-               {"GET", "/stats/series", {{"after", older_point_ms_}}},
-               kRpcTimeout,
-               add_points);
 }
 
 }  // namespace lumeofs::metad

@@ -37,7 +37,6 @@ public:
 private:
     void pull_from(const ConsensusStatus::Member& peer, const Task& then);
     void pull_again(const ConsensusStatus::Member& peer, Nanos last_took);
-    void pull_from_older(const ConsensusStatus::Member& peer, const Task& then);
 
     Loop& loop_;
     Asker& asker_;
@@ -48,7 +47,6 @@ private:
     std::vector<Journal*> journals_;
     uint64_t start_ = 0;
     std::map<NodeId, Json> cursors_;
-    uint64_t older_point_ms_ = 0;  // the last one from a leader of release 0.2.0
     bool is_failing_ = false;
 };
 

@@ -35,12 +35,6 @@ void EventLog::record(const Event& event, Nanos now) {
     add(event, at, now);
 }
 
-void EventLog::add_listed(const std::string& node, const Json& item, Nanos now) {
-    add({node, item["code"].text(), item["subject"].text(), item["text"].text()},
-        static_cast<Nanos>(item["clock_ms"].number() * kMillisecond),
-        now);
-}
-
 void EventLog::add(const Event& event, Nanos at, Nanos now) {
     auto& [problems, commands, leaders] = journals_;
     Journal& journal = event.code == "ORDER"    ? commands

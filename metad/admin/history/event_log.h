@@ -32,8 +32,6 @@ public:
     };
 
     void record(const Event& event, Nanos now);
-    // An item of GET /events from a metad of release 0.2.0. Idempotent.
-    void add_listed(const std::string& node, const Json& item, Nanos now);
     // The newest first. `next` is the `before` of the next page.
     ApiAnswer list(const Query& query) const;
 

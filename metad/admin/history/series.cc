@@ -179,27 +179,4 @@ std::vector<Json> Series::points(std::string_view server, Nanos span, Nanos now)
     return found;
 }
 
-std::vector<Json> Series::whole_points_after(uint64_t clock_ms, Nanos now) const {
-    const Journal::Lines& lines = tiers_[0].journal.lines();
-    const auto end = lines.lower_bound({now + kClockTolerance});
-    std::vector<Json> found;
-    for (auto line = lines.lower_bound({now - kHour}); line != end; ++line) {
-        const auto at_ms = static_cast<uint64_t>(line->first.at / kMillisecond);
-        if (at_ms <= clock_ms && std::next(line) != end) continue;
-        Json point, servers = Json::object();
-        for (std::string_view rest = line->first.text; !rest.empty();) {
-            std::string_view section = take_field(rest, '\t');
-            const std::string_view server = take_field(section, '=');
-            const Json figures = section_json(server, section, {{"clock_ms", at_ms}});
-            if (server.empty()) {
-                point = figures;
-            } else {
-                servers.set(server, server_figures(figures));
-            }
-        }
-        found.push_back(point.set("servers", servers));
-    }
-    return found;
-}
-
 }  // namespace lumeofs::metad

@@ -46,13 +46,11 @@ public:
     // Finer points fill the step that is not over yet.
     std::vector<Json> points(std::string_view server, Nanos span, Nanos now) const;
 
-    // Release 0.2.0 copies the last hour in this form. The newest point is always included.
-    std::vector<Json> whole_points_after(uint64_t clock_ms, Nanos now) const;
-    void add_whole_point(const Json& point, Nanos now);
-
     std::array<Tier, 4>& tiers() { return tiers_; }
 
 private:
+    void add_whole_point(const Json& point, Nanos now);
+
     std::optional<Reading> begun_;  // the current step
     std::array<Tier, 4> tiers_{{{"hour", kStep, kHour},
                                 {"day", 5 * kMinute, kDay},

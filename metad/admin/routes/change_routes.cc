@@ -198,10 +198,6 @@ void show_or_set_change_retention(Office& at, const ApiRequest& request, const A
     Leader& leader = at.leader;
     if (!request.is_order()) return done({200, change_retention_json(leader)});
     LFS_OR_ANSWER(const record::ChangeRetention wanted, change_retention_in(leader, request));
-    if (!leader.format().has(Feature::change_log)) {
-        return done(api_error(
-            409, "conflict", "the change log needs cluster format 4", "lumeofs upgrade finish"));
-    }
     leader.propose(wanted.is_on() ? wanted.save() : wanted.erase(), on_success(done, [=, &leader] {
                        leader.change_waits.check();
                        done({200, change_retention_json(leader)});

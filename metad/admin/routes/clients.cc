@@ -70,7 +70,6 @@ void gather_clients(Office& at, std::function<void(const AllClients&)> then) {
 Json traffic_json(const ClientTraffic& traffic, Nanos now) {
     const bool counts = !traffic.release.empty();
     const auto known = [counts](const Json& value) { return counts ? value : Json(); };
-    const Json unnamed = traffic.has_reported ? Json("3cbf8ef or older") : Json();
     Json watch;
     if (const auto& report = traffic.watch) {
         watch = {{"lag_ms", report->lag_ns / kMillisecond},
@@ -78,7 +77,7 @@ Json traffic_json(const ClientTraffic& traffic, Nanos now) {
                  {"weakened", report->weakened},
                  {"log_is_off", report->log_is_off}};
     }
-    return {{"release", counts ? Json(traffic.release) : unnamed},
+    return {{"release", known(traffic.release)},
             {"read_mbps", known(as_mbps(traffic.read.rate.per_second(now)))},
             {"write_mbps", known(as_mbps(traffic.written.rate.per_second(now)))},
             {"file_ops_per_s", known(std::llround(traffic.operations.rate.per_second(now)))},
@@ -135,8 +134,6 @@ void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
              {"state", live.ending ? "fenced" : state},
              {"connected", live.peer != nullptr},
              {"last_heard_ms", (now - live.last_renewed) / kMillisecond},
-             {"session", id.value},
-             {"silent_ms", (now - live.last_renewed) / kMillisecond},
              {"open_files",
               is_reported ? live.traffic.open_files : leader.clients.leases.opened_by(id).size()},
              {"ops_per_s", static_cast<uint64_t>(live.operations.per_second(now))},
@@ -162,24 +159,23 @@ void list_all_clients(Office& at, const ApiRequest& request, const ApiDone& done
     LFS_OR_ANSWER(const uint64_t limit, request.limit());
     gather_clients(at, [limit, done](const AllClients& all) {
         double read = 0, written = 0;
-        uint64_t unmeasured = 0;
         // Clients that block others come first, so that no limit hides them.
         std::multimap<std::pair<bool, double>, Json, std::greater<>> ranked;
         for (const Json& one : all.items) {
             read += one["read_mbps"].real();
             written += one["write_mbps"].real();
-            if (!one["release"].is_null() && one["write_mbps"].is_null()) ++unmeasured;
             ranked.emplace(std::pair(!one["owes"].is_null(), load_of(one)), one);
         }
         std::vector<Json> items;
         for (auto one = ranked.begin(); one != ranked.end() && items.size() < limit; ++one)
             items.push_back(one->second);
-        done({200,
-              api_list(items).json.merge({{"count", all.items.size()},
-                                          {"read_mbps", read},
-                                          {"write_mbps", written},
-                                          {"unmeasured", unmeasured},
-                                          {"silent_volumes", all.silent_volumes}})});
+        done(
+            {200,
+             api_list(items).json.merge({{"count", all.items.size()},
+                                         {"read_mbps", read},
+                                         {"write_mbps", written},
+                                         {"unmeasured", 0},  // scripts of 0.4.0 may require the key
+                                         {"silent_volumes", all.silent_volumes}})});
     });
 }
 

@@ -49,14 +49,9 @@ std::string export_loss(const ExportRule* was, const ExportRule* next, const wir
 std::string risk_of_exports(Leader& leader, const ExportRules& rules, const AllClients& clients) {
     const ExportRules& before = *leader.settings.exports;
     if (rules.empty()) return before.empty() ? "" : "without any rule, every address may mount";
-    std::map<std::string, const wire::CredentialT*> named;  // for older leaders, which give no ID
-    for (const auto& [id, key] : leader.state.credentials()) {
-        if (!leader.passes.has_ended(id)) named[key.name] = &key;
-    }
     for (const Json& client : clients.items) {
         const std::string address = client["address"].text(), volume = client["volume"].text();
         const wire::CredentialT* key = leader.state.credential(client["key_id"].number());
-        if (!key) key = named[client["key"].text()];
         if (address.empty() || (key && Role{key->role} == Role::admin)) continue;
         const ExportRule* was = matching_rule(before, address, volume);
         const ExportRule* next = matching_rule(rules, address, volume);
@@ -85,13 +80,6 @@ void change_exports(Office& at,
                     const ExportEdit& edit,
                     const ApiDone& done,
                     bool overrides_files = true) {
-    if (!at.leader.format().has(Feature::export_table)) {
-        return done(api_error(
-            409,
-            "conflict",
-            "this needs cluster format 3; until then, edit \"exports\" in every metad's file",
-            "lumeofs upgrade status"));
-    }
     if (overrides_files && are_files_binding(at)) {
         return done(api_error(403,
                               "forbidden",
@@ -154,7 +142,7 @@ void tell_exports(Office& at, const Facts& facts, const ApiDone& done) {
     }
     done({200,
           {{"source", table.by_command ? "cluster" : "files"},
-           {"replicated", at.leader.format().has(Feature::export_table) && table.rules == rules},
+           {"replicated", table.rules == rules},
            {"version", table.version},
            {"items", items}}});
 }
@@ -174,7 +162,7 @@ void set_export(Office& at, const ApiRequest& request, const ApiDone& done) {
             if (found.json["snapshot"].number() != 0)
                 return done(api_error(400, "bad_request", "only a key can export a snapshot"));
             ExportRule pinned = rule;
-            if (needs_pin(rule) && at.leader.format().has(Feature::export_directories)) {
+            if (needs_pin(rule)) {
                 pinned.group = group;
                 pinned.directory = InodeId{found.json["inode"].number()};
             }
@@ -224,8 +212,7 @@ void reset_exports(Office& at, const ApiRequest& request, const ApiDone& done) {
                         rule.network, rule.path, rule.read_only, rule.squash, rule.former_volume};
                 }
                 inherit_pins(table.rules, before);
-                if (at.leader.format().has(Feature::export_directories))
-                    pin_rules(table.rules, *facts, Repin::moved);
+                pin_rules(table.rules, *facts, Repin::moved);
                 return ok_status();
             };
             change_exports(at, request, reset, done, false);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The charts and events of the past. Every metad answers from its own copy.
+#include "common/base/quantities.h"
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
 
@@ -22,15 +23,13 @@ void stats_series(Here& here, const ApiRequest& request, const ApiDone& done) {
     const Json node = request.arguments["node"], given_span = request.arguments["span"];
     if (!node.is_null() && !parse_node_name(node.text()))
         return done(api_error(400, "bad_request", "node must be a name such as datanode-1"));
-    const Nanos span = given_span.is_null() ? kHour : parse_time(given_span.text()).value_or(0);
-    if (span <= 0 || span > Series::kLongestSpan)
+    const Result<Nanos> span = given_span.is_null() ? kHour : parse_duration(given_span.text());
+    if (!span || *span <= 0 || *span > Series::kLongestSpan)
         return done(
             api_error(400, "bad_request", "span must be a time of up to 366d, such as 24h"));
     const Series& series = here.history.series();
     const Nanos now = here.loop.wall_now();
-    if (node.is_null() && given_span.is_null() && !request.arguments["after"].is_null())
-        return done(api_list(series.whole_points_after(after, now)));
-    std::vector<Json> points = series.points(node.text(), span, now);
+    std::vector<Json> points = series.points(node.text(), *span, now);
     const auto is_new = [after](const Json& point) { return point["clock_ms"].number() > after; };
     if (!points.empty())
         points.erase(points.begin(), std::find_if(points.begin(), points.end() - 1, is_new));

@@ -10,8 +10,7 @@ namespace {
 
 Result<uint16_t> generation_to_copy(Office& at) {
     LFS_ASSIGN(const auth::ClusterKeys* const keys, keys_of(at.here));
-    if (at.leader.format().has(Feature::key_copies)) return keys->current().generation;
-    return Status(Errc::nosys, "this needs cluster format 4: finish `lumeofs upgrade`");
+    return keys->current().generation;
 }
 
 }  // namespace

@@ -215,11 +215,6 @@ void copy_rights(const wire::CredentialT& from, wire::CredentialT* to) {
     to->gateway = from.gateway;
 }
 
-bool needs_scoped_keys(const wire::CredentialT& key) {
-    return key.manages || key.gateway || key.stored_generation != 0 ||
-           (key.exported && (key.exported->no_manage || key.exported->snapshot != 0));
-}
-
 bool have_same_rights(const wire::CredentialT& one, const wire::CredentialT& other) {
     return encoded_rights(one) == encoded_rights(other) &&
            (one.stored_generation == 0) == (other.stored_generation == 0);

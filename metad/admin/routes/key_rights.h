@@ -29,7 +29,6 @@ Status read_bounds(const ApiRequest& request, Nanos now, wire::CredentialT* key)
 Status limit_to_manager(const wire::CredentialT& manager, wire::CredentialT* key);
 
 void copy_rights(const wire::CredentialT& from, wire::CredentialT* to);
-bool needs_scoped_keys(const wire::CredentialT& key);  // Feature::scoped_keys
 // Of client keys; lifetimes may differ.
 bool have_same_rights(const wire::CredentialT& one, const wire::CredentialT& other);
 

@@ -159,10 +159,10 @@ void promote_if_other_is_gone(Office& at, const ApiDone& done) {
     }));
 }
 
-// Of a deposed site. Format 1 cannot record a merge.
+// Of a deposed site.
 bool has_unmerged_changes(Leader& leader) {
     const wire::MirrorStateT mirror = leader.state.mirror();
-    if (mirror.merged || !leader.format().has(Feature::mirror_resync)) return false;
+    if (mirror.merged) return false;
     const auto page =
         leader.state.difference(mirror.common.snapshot(), mirror.pending.snapshot(), {});
     return !page || page->rest || wire::rows_of(*page) > page->inodes.size() ||
@@ -230,9 +230,6 @@ void rejoin_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
             "after a rejoin. To keep them only in a snapshot here, add --anyway",
             command_for_volume("lumeofs mirror conflicts --apply", volume_of(at.leader))));
     }
-    if (resyncs && !at.leader.format().has(Feature::mirror_resync))
-        return done(
-            api_error(Status(Errc::nosys, "this needs the next format: lumeofs upgrade finish")));
     if (resyncs && role != MirrorRole::serving)
         return order_mirror(at, wire::MirrorVerb::resync, done);
     if (role == MirrorRole::deposed) return order_mirror(at, wire::MirrorVerb::rejoin, done);

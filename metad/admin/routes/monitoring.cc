@@ -200,7 +200,7 @@ void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
     out.gauge(
         "clients", "Sessions", office ? office->leader.clients.sessions.size() : totals.sessions);
     out.gauge(
-        "garbage_copies", "Replicas of deleted chunks not yet moved to the trash", totals.garbage);
+        "garbage_copies", "Replicas that their chunk servers have yet to delete", totals.garbage);
     out.gauge("api_latency_ms",
               "p99 request latency over the last minute",
               as_ms(here.service.requests().lately().quantile(0.99)));

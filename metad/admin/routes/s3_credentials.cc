@@ -66,8 +66,6 @@ void answer_if_in_place(Office& at,
 }  // namespace
 
 Status check_bucket_key(Leader& leader, const wire::CredentialT& key) {
-    if (!key.bucket.empty() && !leader.format().has(Feature::bucket_keys))
-        return Status(Errc::conflict, "this needs cluster format 4: see `lumeofs upgrade status`");
     const wire::CredentialT* other = key.is_public ? public_key_of(leader, key.bucket) : nullptr;
     const auto place = [](const wire::ExportT& one) {
         return std::tuple(one.group.value_or(0), one.root, one.snapshot);

@@ -301,15 +301,6 @@ void change_setting(Office& at, const ApiRequest& request, const ApiDone& done) 
     LFS_OR_ANSWER(const uint64_t value,
                   unsets ? Result<uint64_t>(value_or_default(at.here.settings.configured, spec))
                          : parse_setting(spec, request.arguments["value"]));
-    if (!at.leader.format().has(Feature::cluster_settings)) {
-        return done(api_error(409,
-                              "conflict",
-                              fmt::format("cluster-wide settings need cluster format {}, but the "
-                                          "cluster has format {}: finish the upgrade first",
-                                          first_format_with(Feature::cluster_settings),
-                                          at.leader.format().number),
-                              "lumeofs upgrade status"));
-    }
     const uint64_t before = target_of(at.here, at.leader.records(), spec);
     const auto stored = record::Setting::load(at.leader.records(), spec);
     if (unsets && (!stored || stored->is_from_file))

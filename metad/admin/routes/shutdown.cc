@@ -18,7 +18,6 @@ constexpr Nanos kShutdownPollPatience = 2 * kSecond;
 struct MountSurvey {
     std::vector<Json> active;     // may still send changes
     std::vector<Json> unflushed;  // keep a stop from being complete
-    std::vector<Json> outdated;   // cannot confirm a stop, and report no buffered data
 };
 
 class MountList {
@@ -63,8 +62,6 @@ void survey_mounts(Office& at, const std::function<void(const MountSurvey&)>& th
                 for (const Json& one : answer.json["active"].items()) found->active.push_back(one);
                 for (const Json& one : answer.json["unflushed"].items())
                     found->unflushed.push_back(one);
-                for (const Json& one : answer.json["outdated"].items())
-                    found->outdated.push_back(one);
                 if (!answer.is_ok()) found->active.emplace_back("volume " + name);
                 // A volume that is still in the previous stop may yet follow the start.
                 const bool follows = answer.json["stopped"].flag() &&
@@ -120,17 +117,15 @@ void list_own_mounts(Office& at, const ApiRequest&, const ApiDone& done) {
     Leader& leader = at.leader;
     const SessionService& service = at.parts.sessions;
     const auto stop = record::ClusterStop::load(leader.records());
-    MountList active, unflushed, outdated;
+    MountList active, unflushed;
     const auto judge = [&](const LiveSession& session, bool is_dormant) {
-        const bool has_confirmed = stop && has_confirmed_stop(leader, session);
-        if (session.ending || (has_confirmed && session.stop.can_confirm)) return;
+        if (session.ending || (stop && has_confirmed_stop(leader, session))) return;
         if (is_dormant && (!stop || service.orphans().processes().is_expendable(session.id)))
             return;
         const auto row = leader.state.session(session.id);
         // These acknowledge only durable changes, and last as long as the servers.
         if (!row || row->mount == "lumeofs-http" || row->mount == "lumeofs-mirror") return;
         const std::string name = excerpt(row->host + ":" + row->mount);
-        if (has_confirmed) return outdated.add(name);
         if (!is_dormant) active.add(name);
         unflushed.add(name + " (" + why_unconfirmed(leader, session) + ")");
     };
@@ -146,8 +141,7 @@ void list_own_mounts(Office& at, const ApiRequest&, const ApiDone& done) {
           {{"stopped", stop.has_value()},
            {"number", std::to_string(stop ? stop->number : 0)},
            {"active", active.names()},
-           {"unflushed", unflushed.names()},
-           {"outdated", outdated.names()}}});
+           {"unflushed", unflushed.names()}}});
 }
 
 void show_cluster_stop(Office& at, const ApiRequest&, const ApiDone& done) {
@@ -157,8 +151,7 @@ void show_cluster_stop(Office& at, const ApiRequest&, const ApiDone& done) {
         done({200,
               {{"state", stop ? progress : "running"},
                {"since_at", stop ? Json(date_text(stop->since)) : Json()},
-               {"waiting_for", mounts.unflushed},
-               {"cannot_confirm", mounts.outdated}}});
+               {"waiting_for", mounts.unflushed}}});
     };
     at.leader.is_stopped() ? survey_mounts(at, tell) : tell({});
 }
@@ -169,15 +162,7 @@ void set_cluster_stop(Office& at, const ApiRequest& request, const ApiDone& done
     const bool stops = enable == "true";
     const Task tell = [=, &at] { show_cluster_stop(at, request, done); };
     if (stops == at.leader.is_stopped()) return tell();
-    if (!at.leader.format().has(Feature::cluster_stop)) {
-        return done(api_error(409,
-                              "conflict",
-                              "stopping the cluster needs format 3: finish the upgrade, or unmount "
-                              "all clients instead",
-                              "lumeofs upgrade status"));
-    }
-    const bool is_numbered = at.leader.format().has(Feature::confirmed_stops);
-    const uint64_t number = is_numbered ? at.leader.consensus.status().commit.value : 0;
+    const uint64_t number = at.leader.consensus.status().commit.value;
     at.leader.propose(stops ? record::ClusterStop::save(number) : record::ClusterStop::erase(),
                       on_success(done, tell));
 }

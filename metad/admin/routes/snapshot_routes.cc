@@ -19,15 +19,6 @@ constexpr Nanos kLongestSnapshotInterval = 366 * kDay;
 
 // True: `done` has the refusal.
 bool refuses_snapshot_order(Office& at, InodeId dir, const std::string& path, const ApiDone& done) {
-    if (!at.leader.format().has(Feature::snapshot_schedules)) {
-        done(api_error(501,
-                       "not_available",
-                       fmt::format("snapshot schedules and rollback need cluster format 2, but "
-                                   "the cluster has {}",
-                                   at.leader.format().number),
-                       "lumeofs upgrade status"));
-        return true;
-    }
     if (S_ISDIR(at.leader.state.inode(dir).value_or(wire::AttrT()).mode)) return false;
     done(api_error(Status(Errc::inval, path + " is not a directory")));
     return true;

@@ -74,10 +74,6 @@ ApiAnswer no_such_key(const ApiRequest& request) {
         404, "not_found", "no valid key is named " + request.subject, "lumeofs token list");
 }
 
-ApiAnswer keys_need_format() {
-    return api_error(409, "conflict", "this needs cluster format 3", "lumeofs upgrade status");
-}
-
 Result<wire::CredentialT> key_to_continue(Leader& leader, const std::string& text) {
     const wire::CredentialT* key = find_key_even_expired(leader, text, 0);
     if (!key)
@@ -306,8 +302,6 @@ static void create_token_for(Office& at,
     if (!status.is_ok()) return done(api_error(status));
     if (key.issuer != 0 || key.manages || key.s3 || request.arguments["stored"].flag())
         key.stored_generation = key.generation;
-    if (needs_scoped_keys(key) && !at.leader.format().has(Feature::scoped_keys))
-        return done(keys_need_format());
     if (const wire::CredentialT* other = find_key(at.leader, key.name, key.issuer)) {
         const bool reuses = request.arguments["reuse"].flag();
         if (reuses && have_same_rights(*other, key))
@@ -403,7 +397,6 @@ void extend_token(Office& at, const ApiRequest& request, const ApiDone& done) {
 // The old key stays valid under another name, until its mounts have changed over.
 void replace_token(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(auth::ClusterKeys* const keys, keys_of(at.here));
-    if (!at.leader.format().has(Feature::key_replacement)) return done(keys_need_format());
     LFS_OR_ANSWER(wire::CredentialT old, key_to_continue(at.leader, request.subject));
     const Role role{old.role};
     if (role == Role::join || role == Role::chunkd)

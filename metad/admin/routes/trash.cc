@@ -138,14 +138,14 @@ struct Work : std::enable_shared_from_this<Work> {
         Json out = {{"done", count}, {"left_out", left_out}, {"why", Json::unless_empty(why)}};
         if (at_end && last != 0 && since == 0)
             out.set("removed_at", date_text(static_cast<Nanos>(last)));
-        const std::string rest = keeps_since ? fmt::format(":0:0:{}", since) : "";
+        const std::string rest = since != 0 ? fmt::format(":0:0:{}", since) : "";
         done({200,
               out.set("next", at_end ? Json() : Json(fmt::format("{}:{}{}", cursor, last, rest)))});
     }
     void answer_prepared(const TrashRow& first, uint64_t before, uint64_t since_entry) const {
         std::string next =
             fmt::format("{}:{}:{}:{}", before, since_entry, first.entry, first.ino.value);
-        if (keeps_since) next += fmt::format(":{}", since);
+        if (since != 0) next += fmt::format(":{}", since);
         done({200, {{"done", 0}, {"left_out", left_out}, {"why", Json()}, {"next", next}}});
     }
     // Also by an earlier try of this request, which may still have been waiting.
@@ -178,7 +178,6 @@ struct Work : std::enable_shared_from_this<Work> {
     uint64_t last = 0;    // the oldest entry that is known to belong to the removal
     uint64_t since = 0;   // 0: the last removal alone
     bool is_repeatable = false, prepares = false;
-    bool keeps_since = false;  // in the cursor, which a leader of format 2 would refuse
     uint64_t first_entry = 0;  // of a prepared restore
     InodeId first_inode;
     Batch ahead;
@@ -519,7 +518,6 @@ void restore_trash_in(Office& at,
         LFS_OR_ANSWER(const Nanos span, parse_duration(since.text()));
         work->since = static_cast<uint64_t>(std::max<Nanos>(at.leader.cluster_time() - span, 1));
     }
-    work->keeps_since = work->since != 0 && at.leader.format().has(Feature::user_restore);
     work->is_repeatable = given.arguments["prepare"].flag();
     work->prepares = work->is_repeatable && work->last == 0 && work->first_entry == 0;
     const bool is_repeat = work->was_restored(work->first_entry, work->first_inode);

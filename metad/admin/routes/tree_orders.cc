@@ -72,9 +72,6 @@ Result<Nanos> lock_time_in(const Leader& leader, const ApiRequest& request, Nano
                       fmt::format("lock must be a time from 1s to 36500d, such as 30d, not '{}'",
                                   text.substr(0, kMaxNameBytes)));
     }
-    if (*span != 0 && !leader.format().has(Feature::snapshot_locks))
-        return Status(Errc::conflict,
-                      "locked snapshots need cluster format 4: run `lumeofs upgrade finish`");
     const auto lagging = record::TrashTime::load(leader.records());
     const Nanos lag = lagging ? std::max<Nanos>(leader.state.last_now_ns() - lagging->time, 0) : 0;
     if (*span == 0 || *span + lag <= kUsualMax || request.arguments["anyway"].flag()) return *span;

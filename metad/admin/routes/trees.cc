@@ -121,13 +121,6 @@ Result<std::vector<InodeId>> named_owners(const ApiRequest& request) {
     return accounts;
 }
 
-ApiAnswer owners_need_format() {
-    return api_error(409,
-                     "conflict",
-                     "quotas and usage of users and groups need cluster format 2",
-                     "lumeofs upgrade finish");
-}
-
 Json snapshot_json(Leader& leader, const SnapshotRow& row, const std::string& path) {
     const Nanos locked_until = leader.state.locked_until(row.id, leader.recorded_time());
     return {{"id", row.id},
@@ -358,10 +351,6 @@ void set_owner_quota(Office& at, const ApiRequest& request, const ApiDone& done)
     const std::string id = is_default ? "default" : std::to_string(owner.id);
     const std::string prefix = fmt::format("{}{}.{}.", kQuotaPrefix, owner.kind_text(), id);
     LFS_OR_ANSWER(const Settings settings, quota_settings(request, prefix));
-    if (!at.leader.format().has(Feature::owner_quotas)) return done(owners_need_format());
-    if (is_default && !at.leader.format().has(Feature::default_quotas))
-        return done(api_error(
-            409, "conflict", "default quotas need cluster format 4", "lumeofs upgrade finish"));
     set_rules(
         at, kRootInode, fmt::format("{} {}", owner.kind_text(), id), settings, done, [=, &at] {
             done({200, owner_quota_json(at.leader, named.front())});
@@ -369,7 +358,6 @@ void set_owner_quota(Office& at, const ApiRequest& request, const ApiDone& done)
 }
 
 void start_owner_count(Office& at, const ApiRequest& /*request*/, const ApiDone& done) {
-    if (!at.leader.format().has(Feature::owner_quotas)) return done(owners_need_format());
     const Settings settings = {{std::string(kAccountingName), "on"}};
     set_rules(at, kRootInode, "/", settings, done, [=, &at] {
         done({200, {{"accounting", accounting_text(at.leader.state.accounting())}}});

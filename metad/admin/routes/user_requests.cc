@@ -146,14 +146,8 @@ void answer_user(Office& at, const ApiRequest& outer, const ApiDone& done) {
     if (route == "GET /dirstat") return show_sums_in(at, scope, request, done);
     if (route == "GET /dirstat/largest") return find_largest_in(at, scope, request, done);
     if (route == "GET /snapshots/versions") return list_versions_in(at, scope, request, done);
-    if (restores && at.leader.format().has(Feature::user_restore))
+    if (restores)
         return restore_trash_in(at, scope, request, with_restore_log(at, scope, outer, done));
-    if (restores) {
-        return done(api_error(409,
-                              "conflict",
-                              "restoring without a key needs cluster format 3",
-                              "ask an administrator to run `lumeofs upgrade finish`"));
-    }
     if (route != "GET /quotas")
         return done(api_error(403, "forbidden", "this request needs an administrator's key"));
     LFS_OR_ANSWER(const auto names, names_in(request, "path"));

@@ -245,9 +245,6 @@ void find_directory(Office& at, const ApiRequest& request, const ApiDone& done) 
     const Task find = [=, &at] {
         const std::string path = request.arguments["path"].text();
         LFS_OR_ANSWER(const ExportRoot found, export_root_at(at.leader.state, request.root, path));
-        // An older leader of group 0 would ignore the snapshot, and export the live directory.
-        if (found.snapshot != 0 && !at.leader.format().has(Feature::scoped_keys))
-            return done(api_error(409, "conflict", "a key for a snapshot needs cluster format 3"));
         done({200, {{"inode", found.directory.value}, {"snapshot", found.snapshot}}});
     };
     if (request.manager == 0) return find();

@@ -42,7 +42,7 @@ void queue_displaced(LeaderCore& leader,
                      const std::vector<uint64_t>& chunks,
                      const std::function<void(bool is_queued)>& done) {
     constexpr size_t kDisplacedPerCommand = 200;
-    if (chunks.empty() || !leader.format().has(Feature::due_queue)) return done(true);
+    if (chunks.empty()) return done(true);
     if (chunks.size() > kDisplacedPerCommand) return done(false);
     wire::ApplyDueT command;
     for (const uint64_t chunk : chunks)

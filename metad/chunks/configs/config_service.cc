@@ -214,7 +214,6 @@ void ConfigService::write_off_when_surplus(ChunkId chunk) {
     surplus_.emplace_back(leader_.loop.now(), chunk);
 }
 
-// The delay covers chunkds of release 0.2.0, which report a loss only after the check has ended.
 bool ConfigService::members_are_sure(const ChunkRow& row) const {
     return members_have_data(row) && std::ranges::all_of(row.members, [this](NodeId id) {
                return leader_.loop.now() - chunkds_.nodes.at(id).here_since >= kSurplusKept;

@@ -51,7 +51,6 @@ void place_copies(Chunkds& chunkds, InodeId ino, Placements* placements) {
 }
 
 void prepare_spares(Chunkds& chunkds, InodeId like, wire::AllocateT* op, Placements* placements) {
-    if (!chunkds.leader.format().has(Feature::spare_chunks)) return;
     const auto spare =
         op->spare != 0 ? chunkds.leader.state.any_chunk(ChunkId{op->spare}) : std::nullopt;
     const auto responds = [&chunkds](NodeId node) { return chunkds.nodes.heard(node); };

@@ -17,9 +17,6 @@ Status check_policy_classes(const Chunkds& chunkds, const wire::MutationT& mutat
     if (text.ends_with('\n')) text.remove_suffix(1);
     const Result<Policy> policy = parse_policy(text);
     if (policy ? !policy->needs_classes() : text.find('@') == text.npos) return {};
-    if (!chunkds.leader.format().has(Feature::storage_classes))
-        return Status(Errc::inval,
-                      "this policy needs cluster format 3: run `lumeofs upgrade finish`");
     std::set<std::string> names;
     bool awaits_heartbeat = false;
     for (const auto& [id, node] : chunkds.nodes) {

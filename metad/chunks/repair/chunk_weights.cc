@@ -21,7 +21,7 @@ bool ChunkWeights::measure(const std::vector<ChunkRow>& rows) {
     }
     if (!asked_.empty()) return false;
     progress_at_ = leader_.loop.now();
-    if (!leader_.format().has(Feature::chunk_families) || shares_.size() >= kSharesMax) return true;
+    if (shares_.size() >= kSharesMax) return true;
     for (const ChunkRow& row : rows) {
         if (asked_.size() == LiveNode::kOrdersMax) break;
         const NodeId holder = row.holders().front();

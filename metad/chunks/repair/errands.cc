@@ -28,7 +28,7 @@ void Errand::give(Chunkds& chunkds,
     live.orders.at(order_).stripe = to_wire_ptr(stripe);
     live.orders.at(order_).shard = shard;
     live.orders.at(order_).shard_family = chunkds.leader.state.shard_family(row).value;
-    if (kind == wire::OrderKind::encode && chunkds.leader.format().has(Feature::chunk_families)) {
+    if (kind == wire::OrderKind::encode) {
         const auto known =
             static_cast<uint32_t>(chunkds.leader.state.relatives(row, kNearRelatives).size());
         live.orders.at(order_).known_owners = known < kNearRelatives ? known + 1 : 0;

@@ -26,19 +26,7 @@ void Planner::go_on() {
     growth_.go_on();
     roomy_count_.reset();
     has_queue_ = has_queue_ || leader_.state.has_due_queue();
-    if (has_queue_) {
-        review_.step();
-    } else if (!is_mid_pass_ && leader_.loop.now() >= next_pass_) {
-        const bool has_policies = leader_.state.has_policies();
-        // Stripes outlive their policy, and a new leader must count them once.
-        if (!fewest_ && !has_policies) {
-            is_pass_due_ = is_pass_due_ || sample_stripes();
-            if (!is_pass_due_) fewest_ = kMaxReplicas;
-        }
-        if (std::exchange(is_pass_due_, has_policies) || has_policies) read_page();
-    } else if (is_mid_pass_) {
-        read_page();
-    }
+    if (has_queue_) review_.step();
     begin_jobs();
 }
 
@@ -65,7 +53,7 @@ Planner::Waiting Planner::waiting() const {
                                                                   {Due::cooling, kCold},
                                                                   {Due::writers, kCold}};
     Waiting found;
-    for (const auto& [key, chunks] : has_queue_ ? leader_.state.due_counts() : waiting_) {
+    for (const auto& [key, chunks] : leader_.state.due_counts()) {
         for (const auto& [reason, text] : kTexts) {
             if (reason == key.first) found[text] += chunks;
         }
@@ -76,13 +64,12 @@ Planner::Waiting Planner::waiting() const {
 // Until the chunks are counted, every policy is assumed to be in use.
 size_t Planner::fewest_copies() const {
     if (const auto counted = leader_.state.fewest_copies_wanted()) return *counted;
-    if (fewest_ && !has_queue_) return *fewest_;
     return std::min(leader_.state.fewest_copies_by_policy(),
                     sample_stripes().value_or(kMaxReplicas));
 }
 
 void Planner::tick() {
-    if (has_queue_) families_.clear();
+    families_.clear();
     if (leader_.loop.now() - refusals_since_ >= kDay) {
         refusals_.clear();
         refusals_since_ = leader_.loop.now();
@@ -95,39 +82,6 @@ void Planner::tick() {
     for (const StripeRow& stripe : leader_.state.unfinished_stripes(kPlannedPerPage)) {
         if (stripe.is_job() && !jobs_.contains(stripe.chunk)) swap(stripe.id, 0, [](bool) {});
     }
-}
-
-// --- the pass ------------------------------------------------------------------------------------
-
-void Planner::read_page() {
-    const auto page = scan_.all(leader_.state, kPlannedPerPage);
-    wire::ApplyWantedT command;
-    relatives_read_ = 0;
-    for (const ChunkRow& row : page.rows) {
-        if (relatives_read_ >= kPlannedPerPage) break;
-        if (!row.is_coded() && !policies_.refresh(row)) break;
-        relatives_read_ += row.references - 1;
-        scan_.advance_to(row.id);
-        fewest_of_this_pass_ = std::min<size_t>(fewest_of_this_pass_, row.copies_wanted());
-        const std::optional<Policy> policy = policy_of(row);
-        if (!policy) continue;
-        const uint32_t wanted = std::max(policy->replicas, growth_.floor());
-        if (row.wanted != wanted) {
-            command.chunks.push_back(row.id.value);
-            command.wanted.push_back(wanted);
-        }
-        ++of_this_pass_[{plan_coding(row), {}}];
-    }
-    if (!command.chunks.empty()) {
-        propose(leader_, std::move(command), [this](bool) { is_pass_due_ = true; });
-    }
-    is_mid_pass_ = !page.ends_pass || !scan_.has_passed(page.last_id);
-    if (is_mid_pass_) return;
-    scan_.restart();
-    families_.clear();
-    waiting_ = std::exchange(of_this_pass_, {});
-    fewest_ = std::exchange(fewest_of_this_pass_, kMaxReplicas);
-    next_pass_ = leader_.loop.now() + kBeat / 2;
 }
 
 // Returns what the chunk's conversion waits for, and makes it ready if that is only its turn.
@@ -143,7 +97,6 @@ Due Planner::plan_coding(const ChunkRow& row) {
         const auto [known, is_new] = families_.try_emplace(row.family_id());
         if (is_new) {
             const auto relatives = leader_.state.relatives(row, kAllRelatives);
-            relatives_read_ += relatives.size();
             known->second = family_state(row, relatives, *policy, *roomy_count_);
         }
         state = known->second;
@@ -176,7 +129,7 @@ Planner::FamilyState Planner::family_state(const ChunkRow& row,
     FamilyState state{row.id};
     for (const ChunkRow& other : relatives) {
         if (other.is_coded() || !is_to_be_coded(other, policy)) continue;
-        if (has_queue_ && policies_.needs_refresh(other)) {
+        if (policies_.needs_refresh(other)) {
             review_.mark(other.id);
             return {row.id, Due::clones};
         }

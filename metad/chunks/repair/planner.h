@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Planner: makes chunks follow the policy of their files, from the queue of due chunks
-// (due_review.h). Older cluster formats have no queue: there it goes round the chunk table while
-// any policy is set, and once more after the last one was removed.
+// (due_review.h). After a raise from an old format, it waits until that queue is usable.
 //
 // `replica:N` changes how many copies a chunk wants; repair and the mover do the rest. `ec:K+M`
 // converts a chunk when its file is cold and all of it is well:
@@ -22,7 +21,6 @@
 #include "common/base/policy.h"
 #include "metad/chunks/configs/config_service.h"
 #include "metad/chunks/repair/due_review.h"
-#include "metad/chunks/state/chunk_scan.h"
 
 namespace lumeofs::metad {
 
@@ -71,7 +69,6 @@ private:
                              const Policy& policy,
                              size_t nodes);
     Due plan_coding(const ChunkRow& row);
-    void read_page();
     std::optional<size_t> sample_stripes() const;
     std::vector<Candidate> roomy_nodes() const;
     std::optional<Policy> policy_of(const ChunkRow& row) const;
@@ -92,16 +89,8 @@ private:
     DueReview review_;
     bool has_queue_ = false;
     std::optional<size_t> roomy_count_;  // a cache for this tick
-    bool is_pass_due_ = false;
-    bool is_mid_pass_ = false;  // also while the files of the first chunk are read
-    Nanos next_pass_ = 0;
-    ChunkScan scan_;
-    size_t relatives_read_ = 0;  // for this page
-    DueCounts waiting_, of_this_pass_;
-    std::optional<size_t> fewest_;
-    size_t fewest_of_this_pass_ = kMaxReplicas;
     std::set<ChunkId> ready_;
-    std::map<ChunkId, FamilyState> families_;  // a cache for this pass, or beat
+    std::map<ChunkId, FamilyState> families_;  // a cache for this beat
     std::map<ChunkId, Job> jobs_;              // by chunk
     Rests rests_;
     std::map<ChunkId, uint32_t> refusals_;  // for kOldClones; cleared daily

@@ -57,9 +57,7 @@ void ReplicaGrowth::go_on() {
 
 void ReplicaGrowth::save_position() {
     using Pass = record::ReplicaPass;
-    if (is_proposing_ || leader_.loop.now() < saves_at_ ||
-        !leader_.format().has(Feature::due_queue))
-        return;
+    if (is_proposing_ || leader_.loop.now() < saves_at_) return;
     const ChunkId position = has_passed_ ? Pass::kComplete : scan_.position();
     if (Pass::load(leader_.records()).value_or(Pass()).position == position) return;
     saves_at_ = leader_.loop.now() + kBetweenPassSaves;

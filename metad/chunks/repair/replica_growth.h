@@ -4,8 +4,8 @@
 // (`grow_replicas`). Each leader goes on from the state:
 //   1. Either number falls at once. default_replicas rises as far as chunkds are online.
 //   2. A pass over the chunk table makes the older chunks want the new number. Repair adds
-//      replicas, and the mover removes surplus ones. From cluster format 3 on, a record has its
-//      position. That is erased before the goal changes, because the old goal may return.
+//      replicas, and the mover removes surplus ones. A record has its position.
+//      That is erased before the goal changes, because the old goal may return.
 //   3. min_write_replicas rises last, when no chunk has fewer members: so no write waits for it.
 //
 // Invariant: only a setting lowers a number. A cluster that loses chunkds is degraded, not smaller.

@@ -15,11 +15,9 @@ constexpr Nanos kBetweenPasses = 5 * kSecond;
 
 // A rest only spares chunks from being read again, so none is needed while the index is empty.
 void Spreader::follow_index() {
-    if (!leader_.format().has(Feature::due_queue)) return;
-    const CrowdingSummary before = index_.value_or(CrowdingSummary());
-    index_ = leader_.state.crowding();
+    const CrowdingSummary before = std::exchange(index_, leader_.state.crowding());
     has_changed_ = has_changed_ || before.spreadable == 0 || before.walked_to;
-    was_active_ = was_active_ || before.spreadable != index_->spreadable;
+    was_active_ = was_active_ || before.spreadable != index_.spreadable;
 }
 
 // Shards can move between two steps, so finished copies count too. A server that is no target
@@ -48,17 +46,16 @@ bool Spreader::is_due(const std::vector<Candidate>& targets) {
     targets_ = std::move(usable);
     domains_ = std::move(domains);
     if (!domains_.matter()) {
-        crowded_ = found_ = exposed_ = found_exposed_ = 0;
+        crowded_ = found_ = 0;
         is_unlimited_ = false;
-        index_.reset();
+        index_ = {};
         return false;
     }
     follow_index();
     note_activity();
     if (is_running_ || scan_.is_mid_pass()) return true;
     if (!has_changed_ && !was_active_ && crowded_ == 0) return false;
-    const Nanos rest =
-        std::max(index_ || crowded_ > 0 ? 2 * kMinute : kHour, 19 * (ended_at_ - begun_at_));
+    const Nanos rest = std::max(2 * kMinute, 19 * (ended_at_ - begun_at_));
     if (leader_.loop.now() - ended_at_ < (has_changed_ ? kBetweenPasses : rest)) return false;
     has_changed_ = was_active_ = false;
     begun_at_ = leader_.loop.now();
@@ -75,8 +72,7 @@ void Spreader::step(const Move& move, bool may_move) {
     if (!is_running_) return;
     // A chunk counts as crowded even if the better servers have no space for it.
     const std::vector<Candidate> online = chunkds_.candidates();
-    const auto page = index_ ? scan_.spreadable(leader_.state, kSpreadPerPage)
-                             : scan_.all(leader_.state, kSpreadPerPage);
+    const auto page = scan_.spreadable(leader_.state, kSpreadPerPage);
     for (const ChunkRow& row : page.rows) {
         const bool has_surplus = !row.stripe && row.members.size() > row.wanted;
         if (has_surplus) has_changed_ = true;
@@ -89,14 +85,11 @@ void Spreader::step(const Move& move, bool may_move) {
                 has_changed_ = true;
             ++found_;
         }
-        if (row.stripe && domains_.most_in_one_zone(row.holders()) > row.stripe->m())
-            ++found_exposed_;
         scan_.advance_to(row.id);
     }
     if (!page.ends_pass) return;
     crowded_ = std::exchange(found_, 0);
-    exposed_ = std::exchange(found_exposed_, 0);
-    if (may_move && !has_changed_ && !(index_ && index_->walked_to)) is_unlimited_ = false;
+    if (may_move && !has_changed_ && !index_.walked_to) is_unlimited_ = false;
     scan_.restart();
     is_running_ = false;
     ended_at_ = leader_.loop.now();

@@ -2,8 +2,7 @@
 // Spreader: finds chunks whose replicas or shards share a zone or host needlessly, and moves them.
 //
 // A pass reads the index of such chunks (metad/namespace/placement/crowding_index.h), one page per
-// call, so a volume that is well spread costs nothing. Cluster formats without the index need all
-// chunks.
+// call, so a volume that is well spread costs nothing.
 // Passes repeat until one moves nothing, and resume after a change of the available servers. If
 // chunks were left, created, deleted or copied, they also resume after a rest.
 //
@@ -38,9 +37,7 @@ public:
     // At least so many, as of the last pass or the current one.
     uint64_t crowded() const { return std::max(crowded_, found_); }
     // Erasure-coded chunks with more shards in one zone than parity shards.
-    uint64_t exposed() const {
-        return index_ ? index_->exposed : std::max(exposed_, found_exposed_);
-    }
+    uint64_t exposed() const { return index_.exposed; }
 
 private:
     void follow_index();
@@ -51,7 +48,7 @@ private:
     LeaderCore& leader_ = chunkds_.leader;
     FailureDomains domains_;
     std::vector<NodeId> targets_;
-    std::optional<CrowdingSummary> index_;  // as of the last step
+    CrowdingSummary index_;  // as of the last step
     ChunkScan scan_;
     bool is_running_ = false;
     bool is_unlimited_ = false;
@@ -60,7 +57,6 @@ private:
     std::array<uint64_t, 5> activity_ = {};
     Nanos begun_at_ = leader_.since, ended_at_ = leader_.since;
     uint64_t crowded_ = 0, found_ = 0;
-    uint64_t exposed_ = 0, found_exposed_ = 0;
 };
 
 }  // namespace lumeofs::metad

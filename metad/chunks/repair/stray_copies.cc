@@ -25,7 +25,6 @@ bool is_unlisted(const ChunkRow& row, NodeId node, ChunkId copy) {
 }  // namespace
 
 void StrayCopies::reported(const wire::ChunkReportT& report) {
-    if (!leader_.format().has(Feature::stray_replica_removal)) return;
     const NodeId node{report.node};
     for (const auto& held : report.chunks) {
         if (strays_.size() == kStraysMax) return;

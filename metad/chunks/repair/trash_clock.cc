@@ -55,7 +55,7 @@ void TrashClock::catch_up() {
     const bool is_old = age >= kTimeStepFollowed ||
                         (age >= kMinute && leader_.state.snapshot_locks(now_).count != 0);
     const bool is_current = saved ? lags && !is_old : !lags;
-    if (is_current || !leader_.format().has(Feature::trash_clock)) return;
+    if (is_current) return;
     const record::TrashTime current{now_};
     save(lags ? current.save() : current.erase());
 }

@@ -47,7 +47,7 @@ wire::ApplyCleanupT TrashKeeper::next_cleanup() {
     }
     wire::ApplyCleanupT op = early_;
     op.changes_bytes = changes_bytes_;
-    if (leader_.format().has(Feature::trash_clock)) op.trash_time_ns = clock_.now();
+    op.trash_time_ns = clock_.now();
     return op;
 }
 
@@ -121,9 +121,7 @@ void TrashKeeper::relieve_chunkds() {
 // has filled the disk, the change log and the trash are kept.
 void TrashKeeper::relieve_metads() {
     const DiskRoom& disk = leader_.disk;
-    if (leader_.consensus.has_room() || !leader_.format().has(Feature::early_trash_purge) ||
-        disk.free_bytes < disk.ballast_bytes())
-        return;
+    if (leader_.consensus.has_room() || disk.free_bytes < disk.ballast_bytes()) return;
     const uint64_t margin = disk.kept_bytes / 64;
     // Followers report only that they are full.
     const uint64_t lacking = disk.low() ? disk.kept_bytes - disk.usable() : margin;

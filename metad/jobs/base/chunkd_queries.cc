@@ -31,10 +31,8 @@ OldCopy old_copy_in(const ReplyObject& item) {
     copy.applied = {Epoch{item.number("write_epoch")},
                     Incarnation{item.number("write_incarnation")},
                     item.number("write_sequence")};
-    if (item.has("empty_write") || item.has("same_as")) {
-        copy.empty_write = write_name_in(item.object("empty_write"));
-        copy.same_as = write_name_in(item.object("same_as"));
-    }
+    copy.empty_write = write_name_in(item.object("empty_write"));
+    copy.same_as = write_name_in(item.object("same_as"));
     return copy;
 }
 

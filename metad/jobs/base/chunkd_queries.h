@@ -24,7 +24,7 @@ struct OldCopy {
     uint64_t length_bytes = 0;
     Epoch epoch, shrink_epoch;
     WriteName applied;
-    WriteName empty_write, same_as;  // see EmptyWrites; zero from release 3cbf8ef
+    WriteName empty_write, same_as;  // see EmptyWrites
 };
 struct OldCopiesPage {
     std::vector<OldCopy> items;

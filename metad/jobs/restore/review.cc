@@ -165,9 +165,6 @@ Review::Unknown Review::unknown() const {
 }
 
 void Review::free_unknown(const std::function<void(Status)>& done) {
-    // The release before would apply the command, and pass these copies over.
-    if (!leader_.format().has(Feature::restore_review))
-        return done(Status(Errc::nosys, "this needs the next format: lumeofs upgrade finish"));
     const auto some = std::ranges::find_if(
         listings_, [](const auto& one) { return !one.second.unknown.empty(); });
     if (some == listings_.end()) return done(Status());
@@ -241,10 +238,8 @@ std::optional<Review::Note> Review::next_note() const {
     return std::nullopt;
 }
 
-// The first format has no such directives: each of its leaders looks anew.
 void Review::conclude() {
-    if (proposes_ || !leader_.format().has(Feature::restore_review) || parts_.old.stops_service())
-        return;
+    if (proposes_ || parts_.old.stops_service()) return;
     std::optional<Note> note = next_note();
     if (!note) {
         if (has_found_files() || !needs_listings()) locator_.finish();

@@ -39,8 +39,7 @@ Status check_known(const wire::CommandOpUnion& op, const Release& release) {
     if (const auto* founding = op.AsApplyBootstrap()) format = founding->format;
     if (const auto* rise = op.AsApplyDirective(); rise && rise->kind == wire::DirectiveKind::format)
         format = rise->amount;
-    // An older format is one that the cluster may have left since.
-    return format > release.newest_format ? release.check_format(format) : ok_status();
+    return release.check_opens(format);
 }
 
 }  // namespace lumeofs::metad

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Quota loans: inodes of a limited account that a session may create from memory (format 3).
 //
-//   Q1  A session's loan covers the inodes that it may still create, and those in its log.
-//   Q2  No loan and no checked operation takes the usage plus all loans past the lowest limit.
-//   Q3  No operation fails because of a loan: the leader recalls the loans and tries it again.
+//   B1  A session's loan covers the inodes that it may still create, and those in its log.
+//   B2  No loan and no checked operation takes the usage plus all loans past the lowest limit.
+//   B3  No operation fails because of a loan: the leader recalls the loans and tries it again.
 //
 // Applying a logged creation does not reduce the loan. The session states what it still needs with
 // its next request, and the inode counts twice until then. Loans end before a soft limit is passed,

@@ -25,8 +25,8 @@ struct ClientTraffic {
     };
 
     bool has_reported = false;  // to this leader
-    std::string release;        // empty: 3cbf8ef or older, which sends no counters either
-    std::string kernel;         // escaped; empty: not a mount, or 0.2.0 or older
+    std::string release;        // empty until it has reported
+    std::string kernel;         // escaped; empty: not a mount
     bool restarts = false;      // after a crash
     Counter read, written, operations;
     uint64_t open_files = 0;  // by programs

@@ -60,8 +60,7 @@ void Clients::take(InodeId ino, std::function<void()> done) {
     // The holder is unknown. The mark lasts, so only a file from shortly before this leadership
     // gets it; older ones are suspect while that holder is missing (may_be_incomplete).
     const auto attr = leader.state.inode(ino);
-    if (leader.format().has(Feature::incomplete_files) && attr &&
-        leader.cluster_time() - attr->ctime_ns < 2 * kMinute)
+    if (attr && leader.cluster_time() - attr->ctime_ns < 2 * kMinute)
         command.incomplete.push_back(ino.value);
     wire::CommandOpUnion op;
     op.Set(std::move(command));

@@ -42,15 +42,14 @@ struct LiveSession {
     uint64_t locks_serial = 0;  // of its last declaration of locks
     Rate operations;
     ClientTraffic traffic;
-    bool evicted = false;      // by a person: not renewed, and ended when its leases are over
-    bool reports_use = false;  // sessions/running_programs.h
+    bool evicted = false;  // by a person: not renewed, and ended when its leases are over
     uint64_t credential = 0;
     uint16_t key_generation = 0;              // that it has on disk; 0: it has not said
     SessionId writer;                         // its name at the chunkds, since its last attach
     std::unique_ptr<wire::ExportT> exported;  // likewise; null: everything
 
     struct Outage {                  // sessions/dormant_sessions.h
-        bool resumes = false;        // its client can resume a dormant session
+        bool resumes = false;        // it has attached; otherwise it holds nothing to resume with
         bool hung_up = false;        // its connection closed while it was responsive
         bool seems_dead = false;     // and its lease time is over
         bool locks_unknown = false;  // it was parked
@@ -59,10 +58,8 @@ struct LiveSession {
     };
     Outage outage;
 
-    struct Stop {                 // sessions/stop_confirmations.h
-        bool can_confirm = true;  // its release knows the protocol
-        uint64_t claimed = 0;     // the stop for which it has last said that it holds nothing
-        uint64_t confirmed = 0;   // the stop for which that was accepted without a record
+    struct Stop {              // sessions/stop_confirmations.h
+        uint64_t claimed = 0;  // the stop for which it has last said that it holds nothing
         bool is_recording = false;
         std::string holding = {};  // escaped
     };

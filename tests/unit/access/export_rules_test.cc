@@ -4,24 +4,8 @@
 
 #include <sys/stat.h>
 
-#include "common/base/release.h"
 #include "common/base/words.h"
 #include "tests/unit/access/fixture.h"
-
-namespace lumeofs {
-namespace {
-
-Release& access_release() {
-    static Release release{"simulated", kOldestFormat, kNewestFormat};
-    return release;
-}
-
-}  // namespace
-
-// Replaces common/base/own_release.cc.
-const Release& own_release() { return access_release(); }
-
-}  // namespace lumeofs
 
 namespace lumeofs::client_test {
 namespace {
@@ -49,11 +33,6 @@ struct ThreeFiles : Locked {
     }
 
     const auth::Token key = token({{"name", "web"}, {"root", true}});
-};
-
-struct InFormat2 {
-    InFormat2() { access_release().newest_format = 2; }
-    ~InFormat2() { access_release().newest_format = kNewestFormat; }
 };
 
 TEST_CASE_FIXTURE(ThreeFiles, "export rules: those of one file hold under every leader") {
@@ -186,64 +165,6 @@ TEST_CASE("export rules: a narrower network goes before a wider one with a subtr
     metad::put_rule(rules, {"10.1.7.0/24", "/", true});
     CHECK(metad::matching_rule(rules, "10.1.7.1:1", "default")->read_only);
     CHECK(!metad::matching_rule(rules, "10.1.7.9:1", "default")->read_only);
-}
-
-TEST_CASE("export rules: format 2 reports a difference, and gives them to a new metad") {
-    const InFormat2 old;
-    ThreeFiles c;
-    REQUIRE(c.admits_under(0));
-    c.reload(0, kElsewhere);
-    CHECK(c.reports("differ from the file of master-2, master-3"));
-    CHECK(c.order({"PUT", "/exports", {{"network", "10.0.0.0/8"}}}).status == 409);
-    Intruder host(c, c.token({{"role", "metad"}}));
-    CHECK(host.api(host.leader(), "POST", "/login/join").json["config"]["exports"].items().size() ==
-          1);
-    access_release().newest_format = kNewestFormat;
-    REQUIRE(c.order({"POST", "/upgrade/finish"}).is_ok());
-    c.run_for(2 * kBeat);
-    CHECK(!c.admits_under(2));
-}
-
-TEST_CASE(
-    "export rules: in format 3 a rename applies at once; afterwards the stored rule follows") {
-    const InFormat2 old;
-    access_release().newest_format = 3;
-    ThreeFiles c;
-    Intruder admin(c, c.token({{"name", "anna"}, {"role", "admin"}}));
-    REQUIRE(admin.enter() == Errc::ok);
-    wire::MakeT make;
-    make.parent = kRootInode.value, make.name = "a", make.mode = S_IFDIR | 0777;
-    const InodeId directory{admin.change(make).attr->ino};
-    const Json rule = {{"network", "10.0.0.0/8"}, {"path", "/a"}, {"squash", "none"}};
-    REQUIRE(c.order({"PUT", "/exports", rule}).is_ok());
-    const auto client = c.mount(c.key);
-    const auto rename = [&](const char* from, const char* to) {
-        wire::RenameT op;
-        op.parent = op.new_parent = kRootInode.value, op.name = from, op.new_name = to;
-        REQUIRE(admin.enter() == Errc::ok);
-        REQUIRE(errc_of(admin.change(op)) == Errc::ok);
-        c.run_for(3 * kSecond);
-    };
-    rename("a", "b");
-    REQUIRE(c.reports("1 mount cannot work"));
-    rename("b", "a");
-    access_release().newest_format = kNewestFormat;
-    c.run_for(10 * kSecond);
-    REQUIRE(c.order({"POST", "/upgrade/finish"}).is_ok());
-    c.run_for(3 * kSecond);
-    rename("a", "b");
-    c.change_leader();
-    made_file(*client, directory, "file", 0644);
-    CHECK(c.reports("EXPORT_MOVED"));
-}
-
-TEST_CASE("scoped keys: format 2 has none, because an older leader would ignore their limits") {
-    const InFormat2 old;
-    Locked c;
-    REQUIRE(c.order({"POST", "/snapshots", {{"path", "/"}, {"name", "s"}}}).is_ok());
-    for (const char* right : {"manage", "no_manage", "s3", "gateway", "stored"})
-        CHECK(c.order({"POST", "/tokens", {{"name", "k"}, {right, true}}}).status == 409);
-    CHECK(c.order({"POST", "/tokens", {{"name", "k"}, {"export", "/.snap/s"}}}).status == 409);
 }
 
 TEST_CASE("export rules: a shadowed rule never matches, and a rule that is put always can") {

@@ -1,26 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Status, metrics and events about changes that clients have acknowledged but not stored.
 #include "common/base/inode_flags.h"
-#include "common/base/release.h"
 #include "common/wire/codec.h"
 #include "metad/namespace/records/sessions.h"
 #include "tests/unit/client/wall_clocks.h"
 #include "tests/unit/health/site.h"
-
-namespace lumeofs {
-namespace {
-
-Release& writers_release() {
-    static Release release{"simulated", kOldestFormat, kNewestFormat};
-    return release;
-}
-
-}  // namespace
-
-// Replaces common/base/own_release.cc.
-const Release& own_release() { return writers_release(); }
-
-}  // namespace lumeofs
 
 namespace lumeofs::client_test {
 namespace {
@@ -383,16 +367,10 @@ TEST_CASE_FIXTURE(WriterSite, "writers: a marked file is listed at once, and und
     CHECK(health() == "healthy");
 }
 
-TEST_CASE("writers: in format 3 a mark changes nothing, and its mount reports the file") {
-    writers_release().newest_format = 3;
+TEST_CASE("writers: a mount reports a file that it has not marked yet") {
     WriterSite site;
     const InodeId ino = site.writer->written("old", pattern(1, 10));
     site.run_for(5 * kBeat);
-    const uint64_t version = site.committed(ino).version;
-    CHECK(site.mark(ino, version + 1).code() == Errc::io);  // as a program sees the conflict
-    const Result<Attr> attr = site.mark(ino, version);
-    CHECK((attr && (attr->flags & InodeFlags::kLostData) == 0));
-    CHECK(site.committed(ino).version == version);
     CHECK_FALSE(site.reports("FILES_INCOMPLETE"));
     site.amend_renewal = [&](wire::RenewT& renewal) {
         renewal.marked = {ino.value, kRootInode.value, 999'999};
@@ -402,7 +380,6 @@ TEST_CASE("writers: in format 3 a mark changes nothing, and its mount reports th
     site.amend_renewal = nullptr;
     site.run_for(3 * kBeat);
     CHECK_FALSE(site.reports("FILES_INCOMPLETE"));
-    writers_release().newest_format = kNewestFormat;
 }
 
 }  // namespace lumeofs::client_test

@@ -221,7 +221,7 @@ TEST_CASE_FIXTURE(Outage,
                             3 * kSecond));
 }
 
-TEST_CASE_FIXTURE(Outage, "a mount of release 0.2.0 gets no directory lease in format 3") {
+TEST_CASE_FIXTURE(Outage, "a request without a scope gets no directory lease") {
     const wire::AttrT made = cluster.committed(away.mkdir(kRootInode, "new")->ino);
     metad::DirectoryLeases& leases =
         cluster.leading().service().leadership()->sessions.directories();

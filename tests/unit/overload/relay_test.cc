@@ -31,7 +31,7 @@ TEST_CASE("a primary sends most of a stream once, and all of it if relaying fail
     streams.finish();
 }
 
-TEST_CASE("with keys, a member takes a relayed payload only under its seal (R2)") {
+TEST_CASE("with keys, a member takes a relayed payload only under its seal (W2)") {
     bool altered = false;
     SUBCASE("genuine") {}
     SUBCASE("altered") { altered = true; }

@@ -69,18 +69,18 @@ auto parse_needing_every_key(Parse parse, std::string_view text) {
 
 }  // namespace
 
-TEST_CASE("chunkd queries: old copies, with and without the keys that 0.2.0 added") {
+TEST_CASE("chunkd queries: old copies") {
     Json item = Json::parse(R"({"id":"11","length_bytes":900,"shard_of":null,"epoch":"8",
         "shrink_epoch":"3","write_epoch":"5","write_incarnation":"6","write_sequence":7})");
+    item.merge({{"empty_write", listed_write(7)}, {"same_as", listed_write(2)}});
     check_page_needs_every_key(parse_old_copies, item);
     const OldCopiesPage first = *parse_old_copies(kQueriedNode, reply_with(item, "11"));
     CHECK(first.next.value == 11);
     const OldCopy& copy = first.items.at(0);
     CHECK((copy.id.value == 11 && !copy.shard_of && copy.length_bytes == 900));
     CHECK((copy.epoch.value == 8 && copy.shrink_epoch.value == 3 && copy.applied == kListedWrite));
-    CHECK(copy.empty_write.sequence == 0);
 
-    item.merge({{"shard_of", "9"}, {"empty_write", listed_write(7)}, {"same_as", listed_write(2)}});
+    item.set("shard_of", "9");
     check_item_needs_every_key(parse_old_copies, item);
     const auto last = parse_old_copies(kQueriedNode, reply_with(item.set("of_a_later_release", 1)));
     REQUIRE(last.code() == Errc::ok);

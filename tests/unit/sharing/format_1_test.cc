@@ -1,30 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // Data that was written under cluster format 1, before and after the upgrade.
-#include "common/base/release.h"
-#include "tests/unit/client/namer.h"
+#include "tests/support/world/simulated_release.h"
 #include "tests/unit/sharing/fixture.h"
 
-namespace lumeofs {
-namespace {
-
-Release& simulated_release() {
-    static Release release{"simulated", kOldestFormat, kNewestFormat};
-    return release;
-}
-
-}  // namespace
-
 // Replaces common/base/own_release.cc.
-const Release& own_release() { return simulated_release(); }
-
-}  // namespace lumeofs
+const lumeofs::Release& lumeofs::own_release() { return sim::simulated_release(); }
 
 namespace lumeofs::client_test {
 namespace {
 
-struct Format1 {
-    Format1() { simulated_release().newest_format = 1; }
-    ~Format1() { simulated_release().newest_format = kNewestFormat; }
+struct Format1 : sim::OldRelease {
+    Format1() : OldRelease(1) {}
 };
 
 struct OldImage : Format1, Image {
@@ -32,9 +18,7 @@ struct OldImage : Format1, Image {
 
     void upgrade() {
         REQUIRE(!row().family);
-        simulated_release().newest_format = kNewestFormat;
-        REQUIRE(cluster.admin({"POST", "/upgrade/finish"}).json["format"].number() ==
-                kNewestFormat);
+        sim::install_current_release(cluster.servers());
         cluster.run_for(3 * kSecond);
     }
     // On the running nodes.
@@ -48,56 +32,6 @@ struct OldImage : Format1, Image {
         return sum;
     }
 };
-
-TEST_CASE("no chunk is displaced or listed while the cluster can return to format 2") {
-    const Format1 restores_release;
-    simulated_release().newest_format = 2;
-    Cluster c({.metads = 1, .chunkds = 3, .clients = 0, .alike = true, .with_flash = 3}, 2);
-    c.run_for(3 * kSecond);
-    const auto& server = c.servers().chunkd(0);
-    store::ChunkStore& chunks = *server.chunkd->store();
-    store::WriteRecord create;
-    create.kind = store::RecordKind::create;
-    create.chunk = ChunkId{1'000'000};
-    create.name.epoch = Epoch{1};
-    create.storage_class = kSsd;
-    REQUIRE(chunks.write(create, {}, {}, nullptr).is_ok());
-    server.disk->model("/flash").capacity = 1;
-    const auto grow = [&] {
-        c.run_for(3 * kSecond);
-        const Task prepare = [&] {
-            chunks.prepare({create.chunk, 0, kChunkSize, store::Access::Use::write}, prepare);
-        };
-        prepare();
-        c.run_for(5 * kSecond);
-    };
-    const auto has_list = [&] {
-        return std::ranges::any_of(server.disk->files(),
-                                   [](const auto& path) { return path.ends_with("/displaced"); });
-    };
-    grow();
-    CHECK(chunks.class_of(create.chunk) == kSsd);
-    CHECK(!has_list());
-    simulated_release().newest_format = kNewestFormat;
-    REQUIRE(c.admin({"POST", "/upgrade/finish"}).is_ok());
-    grow();
-    CHECK(chunks.class_of(create.chunk) == kHdd);
-    CHECK(has_list());
-}
-
-TEST_CASE_FIXTURE(Format1, "format 2 stores neither the pending mark nor a change count") {
-    simulated_release().newest_format = 2;
-    Cluster cluster;
-    Namer mount(cluster, 1, default_mount());
-    const InodeId dir = mount.mkdir(kRootInode, "d")->ino;
-    const Opened file = *mount.create_in(dir, "f");
-    REQUIRE(mount.logged() > 0);
-    REQUIRE(mount.sync(dir).is_ok());
-    CHECK(cluster.committed(file.attr.ino).flags == 0);
-    REQUIRE(mount.write(file.handle, 0, pattern(1, 100)).is_ok());
-    REQUIRE(mount.fsync(file.handle).is_ok());
-    CHECK(cluster.committed(file.attr.ino).data_version == 0);
-}
 
 TEST_CASE("format 1: snapshot versions stay shared through repair, moves and coding") {
     OldImage f(9);
@@ -143,20 +77,6 @@ TEST_CASE("format 1: clones stay shared through repair, and coding does not expa
         REQUIRE(blocks.is_ok());
         CHECK(as_text(blocks->data.view()).compare(as_text(View(f.bytes).last(kImageSize))) == 0);
     }
-}
-
-TEST_CASE("format 1: no hole is punched before the upgrade") {
-    OldImage f(3);
-    const Opened file = *f.client.open(f.ino);
-    REQUIRE(f.client.punch(file.handle, 0, 0, kChunkSize).is_ok());
-    REQUIRE(f.client.fsync(file.handle).is_ok());
-    const sim::SimDisk& disk = *f.cluster.servers().chunkd(0).disk;
-    const uint64_t before = disk.used_bytes();
-    REQUIRE(f.client.truncate(f.ino, kImageSize).is_ok());
-    f.cluster.run_for(80 * kSecond);
-    CHECK(disk.used_bytes() >= before);
-    f.upgrade();
-    CHECK(f.cluster.eventually([&] { return disk.used_bytes() < before - kChunkSize / 2; }));
 }
 
 }  // namespace

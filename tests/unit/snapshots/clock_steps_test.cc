@@ -3,9 +3,9 @@
 #include "common/base/quantities.h"
 #include "common/base/words.h"
 #include "metad/namespace/records/nodes.h"
+#include "tests/support/world/simulated_release.h"
 #include "tests/unit/client/wall_clocks.h"
 #include "tests/unit/snapshots/fixture.h"
-#include "tests/unit/snapshots/simulated_release.h"
 
 namespace lumeofs::client_test {
 namespace {
@@ -147,7 +147,7 @@ TEST_CASE_FIXTURE(Deadlines, "clock steps: no series of them ends a deadline") {
 }
 
 TEST_CASE("clock steps: format 5 repairs the deadlines that an earlier one left in the future") {
-    simulated_release().newest_format = first_format_with(Feature::clock_corrections) - 1;
+    sim::simulated_release().newest_format = first_format_with(Feature::clock_corrections) - 1;
     Deadlines c;
     c.begin(0);
     step_metad_clocks(c.cluster, kWrongBy);
@@ -157,7 +157,7 @@ TEST_CASE("clock steps: format 5 repairs the deadlines that an earlier one left 
     c.cluster.run_for(5 * kBeat);
     for (int i = 0; i < 12; ++i) skip_time(c.cluster, 10 * kMinute);  // below kTimeStepFollowed
     CHECK(c.running(1) == c.kAll);
-    simulated_release().newest_format = kNewestFormat;
+    sim::simulated_release().newest_format = kNewestFormat;
     c.must({"POST", "/upgrade/finish"});
     skip_time(c.cluster, 57 * kMinute);
     CHECK(c.running(0) == "");

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Snapshot schedules and their retention.
+#include "tests/support/world/simulated_release.h"
 #include "tests/unit/snapshots/fixture.h"
-#include "tests/unit/snapshots/simulated_release.h"
 
 namespace lumeofs {
 
 // Replaces common/base/own_release.cc.
-const Release& own_release() { return simulated_release(); }
+const Release& own_release() { return sim::simulated_release(); }
 
 }  // namespace lumeofs
 
@@ -147,21 +147,15 @@ TEST_CASE_FIXTURE(Scheduled, "schedule: it keeps the snapshot of an unfinished r
     CHECK(count_kept({target}) == 0);
 }
 
-TEST_CASE("schedules and rollback wait for format 2, and spare the snapshots of format 1") {
-    simulated_release().newest_format = 1;
+TEST_CASE("schedules spare the snapshots of format 1") {
+    const sim::OldRelease release(1);
     Scheduled c;
     const std::string old = "auto-10s-20200101T000000Z";
     REQUIRE(c.a.put("/top/file", pattern(1, 9'000)).is_ok());
     c.snapshot(old);
     REQUIRE(c.a.put("/top/file", pattern(2, 9'000)).is_ok());
-    for (const ApiAnswer& refused :
-         {c.schedule("10s", "1"), c.ask("POST", "/rollback", {{"path", "/top"}, {"name", old}})}) {
-        CHECK(refused.status == 501);
-        CHECK(refused.error_text().find("format 2") != std::string::npos);
-    }
     CHECK(c.snapshot_names() == NameList{old});
-    simulated_release().newest_format = kNewestFormat;
-    REQUIRE(c.cluster.admin({"POST", "/upgrade/finish"}).is_ok());
+    sim::install_current_release(c.cluster.servers());
     REQUIRE(c.schedule("10s", "1").is_ok());
     c.cluster.run_for(40 * kSecond);
     c.roll_back(old);

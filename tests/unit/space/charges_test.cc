@@ -2,25 +2,13 @@
 // Reservations and unlinked open files in a whole cluster: their quotas (I22) and holders (I35).
 //
 // It sees the planted bug metad.unknown_holds_end.
-#include "common/base/release.h"
 #include "metad/namespace/state_machine.h"
 #include "metad/server.h"
+#include "tests/support/world/simulated_release.h"
 #include "tests/unit/client/namer.h"
 
-namespace lumeofs {
-namespace {
-
-Release& simulated_release() {
-    static Release release{"simulated", kOldestFormat, kNewestFormat};
-    return release;
-}
-
-}  // namespace
-
 // Replaces common/base/own_release.cc.
-const Release& own_release() { return simulated_release(); }
-
-}  // namespace lumeofs
+const lumeofs::Release& lumeofs::own_release() { return sim::simulated_release(); }
 
 namespace lumeofs::client_test {
 namespace {
@@ -267,9 +255,8 @@ TEST_CASE_FIXTURE(HeldFile, "dormant holders: one active holder keeps the charge
     CHECK(state().inode(file.attr.ino));
 }
 
-struct UpToFormat3 {
-    UpToFormat3() { simulated_release().newest_format = 3; }
-    ~UpToFormat3() { simulated_release().newest_format = kNewestFormat; }
+struct UpToFormat3 : sim::OldRelease {
+    UpToFormat3() : OldRelease(3) {}
 };
 struct HeldInFormat3 : UpToFormat3, HeldFile {};
 
@@ -280,8 +267,7 @@ TEST_CASE_FIXTURE(HeldInFormat3, "dormant holders: the charge lasts until format
     reader.cut_off();
     CHECK(units_after(kUntilDormant) == 8);
     CHECK(reported().size() == 1);
-    simulated_release().newest_format = kNewestFormat;
-    REQUIRE(cluster.admin({"POST", "/upgrade/finish"}).is_ok());
+    sim::install_current_release(cluster.servers());
     CHECK(units_after(5 * kSecond) == 0);
 }
 
@@ -291,8 +277,7 @@ TEST_CASE_FIXTURE(HeldInFormat3, "holes: they count until format 4, also for an 
     CHECK(anna.truncate(sparse.attr.ino, 11 * kUnit, sparse.handle).code() == Errc::dquot);
     CHECK(write(sparse, 7, 1) == Errc::ok);
     CHECK(used() == 8 * kUnit);
-    simulated_release().newest_format = kNewestFormat;
-    REQUIRE(cluster.admin({"POST", "/upgrade/finish"}).is_ok());
+    sim::install_current_release(cluster.servers());
     CHECK(units_after(5 * kSecond) == 1);
     CHECK(write(sparse, 1'000, 8) == Errc::ok);
     CHECK(write(sparse, 0, 2) == Errc::dquot);

@@ -458,7 +458,6 @@ TEST_CASE("classes: a chunk that outgrows full flash continues on the hard disk"
     SUBCASE("of the same class") { f.mover->set_class(1, kHdd); }
     f.disk.model("/two").capacity = 1;
     f.loop.run_for(2 * kSecond);
-    f.mover->allow_displacement();
     const Bytes piece = pattern(kMebibyte, 1);
     for (uint64_t at = 0; at < 12 * kMebibyte; at += kMebibyte) {
         bool is_ready = false;

@@ -15,6 +15,7 @@
 
 #include "chunkd/replication/driver.h"
 #include "chunkd/server.h"
+#include "common/base/release.h"
 #include "common/rpc/inproc_transport.h"
 #include "common/rpc/server.h"
 #include "common/wire/codec.h"
@@ -144,7 +145,7 @@ public:
     std::map<uint64_t, std::vector<uint64_t>> reported;  // by node: chunks that it named
     std::vector<wire::Holdings> sums;                    // of those that it did not name
     uint64_t term = 1;
-    uint32_t format = 0;
+    uint32_t format = kNewestFormat;
     std::map<uint64_t, std::vector<wire::ChunkDigestT>> digests;  // by node
     bool differs = false;
 
@@ -209,6 +210,7 @@ private:
         }
         node.address = op.address;
         wire::RegisterReplyT answer;
+        answer.format = format;
         answer.incarnation = node.incarnation;
         answer.cluster_id_high = 1;
         answer.cluster_id_low = 2;

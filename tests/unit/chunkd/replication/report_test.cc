@@ -36,7 +36,6 @@ TEST_CASE("holdings are told by ids at a start, then by one sum, and by ids wher
 
 TEST_CASE("holdings go to a new leader in turn, by whole ranges, and in detail where they differ") {
     Cluster c;
-    c.metad.format = 3;
     std::vector<uint64_t> ids;
     wire::RangeDigest first;
     for (uint64_t id = wire::kIdsPerRange - wire::kCopiesPerSum; id <= wire::kIdsPerRange + 1;

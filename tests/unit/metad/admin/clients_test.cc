@@ -45,10 +45,9 @@ TEST_CASE("a steady client shows its true rate at any moment, also after a gap i
     CHECK(rate_after(75, 57) == 30);
 }
 
-TEST_CASE("a client that sends no release is an old one, whose rates are unknown") {
-    ClientTraffic traffic;
-    traffic.note(wire::RenewT(), kSecond);
-    CHECK(traffic_json(traffic, kSecond)["release"].text() == "3cbf8ef or older");
+TEST_CASE("the release and the rates of a client are unknown until it has reported") {
+    const ClientTraffic traffic;
+    CHECK(traffic_json(traffic, kSecond)["release"].is_null());
     CHECK(traffic_json(traffic, kSecond)["write_mbps"].is_null());
 }
 

@@ -54,8 +54,8 @@ TEST_CASE("events: pages list each event once, newest first") {
     EventLog log;
     for (const char* text : {"a", "b", "b"}) log.record({"master-1", "ORDER", "", text}, kDay);
     log.record({"master-1", "LEADER", "", "c"}, kDay);
-    for (const char* node : {"master-2", "master-3", "master-2"})
-        log.add_listed(node, {{"clock_ms", 5}, {"code", "LEADER"}, {"text", "o"}}, kDay);
+    for (const std::string node : {"master-2", "master-3", "master-2"})  // as pulled from others
+        log.journals()[2].add({5 * kMillisecond, node + "\tLEADER\t\to\t"}, kDay);
     for (uint64_t limit = 2; limit < 8; ++limit) {
         std::string texts;
         for (EventLog::Query query{limit}; query.before != 0;) {

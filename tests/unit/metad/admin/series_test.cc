@@ -77,21 +77,8 @@ TEST_CASE_FIXTURE(MeasuredSeries,
     CHECK(year.back()["clock_ms"].number() == reading.wall / kMillisecond);
 }
 
-TEST_CASE_FIXTURE(MeasuredSeries,
-                  "series: whole points can be copied after the clock is set back") {
-    Series follower;
-    reading.servers["master-1"] = {{"request_p99_ms", 1.5}};
-    uint64_t newest = 0;
-    for (const Nanos time : {10, 10, 10, -15, 1}) {
-        step(time * kMinute);
-        for (const Json& point : series.whole_points_after(newest, reading.wall)) {
-            CHECK(point["servers"].compact() == R"({"master-1":[null,null,null,1.5,null]})");
-            follower.add_whole_point(point, reading.wall);
-            newest = point["clock_ms"].number();
-        }
-        CHECK(Json(follower.points("", kHour, reading.wall)).compact() ==
-              Json(points(kHour)).compact());
-    }
+TEST_CASE_FIXTURE(MeasuredSeries, "series: points ahead of a clock that was set back are hidden") {
+    for (const Nanos time : {10, 10, 10, -15, 1}) step(time * kMinute);
     CHECK(points(kHour).size() == 3);
 }
 

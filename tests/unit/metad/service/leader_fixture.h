@@ -6,6 +6,8 @@
 #include <memory>
 #include <utility>
 
+#include "common/base/release.h"
+#include "metad/namespace/records/cluster.h"
 #include "metad/service/leader.h"
 #include "tests/unit/fake_loop.h"
 #include "tests/unit/metad/namespace/fixture.h"
@@ -43,6 +45,7 @@ private:
 // room; its sessions are attached.
 struct LeaderFixture {
     LeaderFixture() : consensus(loop, fs) {
+        REQUIRE(fs.command(record::Format{kOldestFormat}.save()).errc == 0);
         for (uint64_t id : fs.nodes) register_node(id);
         leader = std::make_shared<Leader>(loop, consensus, *fs.sm, ServiceSettings{}, Prng(1));
         for (uint64_t id : fs.nodes) revive(id);

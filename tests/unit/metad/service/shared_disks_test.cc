@@ -29,7 +29,7 @@ TEST_CASE("a file system counts once for all data directories of its host") {
     CHECK(shared.share_of("10.0.0.2", {disk}, {900, 610}).free == 610);
 }
 
-TEST_CASE_FIXTURE(LeaderFixture, "host identity: df counts a shared disk once from format 3 on") {
+TEST_CASE_FIXTURE(LeaderFixture, "host identity: df counts a shared disk once") {
     fs.clock = loop.wall_now();  // a step of the time would add proposals
     BootReports reports(*leader);
     wire::ApplyNodeT op;
@@ -41,7 +41,6 @@ TEST_CASE_FIXTURE(LeaderFixture, "host identity: df counts a shared disk once fr
         wire::DiskInfoT& disk = node.disks.emplace_back();
         disk.file_system = 7;
         disk.total_bytes = disk.unallocated_bytes = node.total_bytes;
-        reports.hear(NodeId{id}, "boot");
     }
     const auto free_bytes = [&] {
         run();
@@ -51,8 +50,7 @@ TEST_CASE_FIXTURE(LeaderFixture, "host identity: df counts a shared disk once fr
     };
     const uint64_t whole = uint64_t{1} << 40, proposed = consensus.proposed;
     CHECK(free_bytes() == whole);
-    REQUIRE(fs.command(record::Format{3}.save()).errc == 0);
-    reports.hear(NodeId{11}, "boot");
+    for (const uint64_t id : fs.nodes) reports.hear(NodeId{id}, "boot");
     CHECK(free_bytes() == whole / 3);
 
     op.boot_id.assign(kBootIdBytesMax + 1, 'x');
