@@ -78,18 +78,13 @@ Result<ChunkdConfig> read(JsonConfig json) {
         kMillisecond;
     config.heartbeat_interval = std::min(config.heartbeat_interval, kBeat);
     config.zone = json.text("zone", "");
-    const auto number = [&](const SettingSpec& spec) {
-        return read_setting(json, spec, &config.given_settings);
-    };
-    config.reserve_percent = static_cast<uint32_t>(number(setting::kReservePercent));
-    config.gc_keep_percent = static_cast<uint32_t>(number(setting::kGcKeepPercent));
+    config.settings = read_settings(json, SettingSpec::chunkd);
     config.wal_max_size = json.number(
         "wal_max_size", config.wal_max_size, uint64_t{64} << 20, uint64_t{1} << 40, "bytes");
     config.max_concurrent_writes =
         static_cast<uint32_t>(json.number("max_concurrent_writes", 100, 1, 100'000));
     config.read_cache_size =
         json.number("read_cache_size", config.read_cache_size, 0, uint64_t{1} << 40, "bytes");
-    config.scrub_rate_mbps = usable_scrub_rate(number(setting::kScrubRate));
     JsonConfig log = json.section("log");
     parse_log_level(log.choice("level", "info", {"trace", "debug", "info", "warn", "error", "off"}),
                     &config.log.level);
@@ -123,10 +118,6 @@ Result<ChunkdConfig> load_chunkd_config(FileSystem& fs, const std::string& path)
 Result<ChunkdConfig> parse_chunkd_config(const std::string& text, const std::string& file_name) {
     LFS_ASSIGN(auto json, JsonConfig::parse(text, file_name));
     return read(std::move(json));
-}
-
-uint32_t usable_scrub_rate(uint64_t configured_mbps) {
-    return static_cast<uint32_t>(std::min<uint64_t>(configured_mbps, 1'000));
 }
 
 }  // namespace lumeofs::chunkd

@@ -33,18 +33,15 @@ struct ChunkdConfig {
     bool require_encryption = false;
     std::string zone;
     std::string boot_id;  // of the kernel; not in the file
-    uint32_t reserve_percent = 5;
-    uint32_t gc_keep_percent = 10;
     uint64_t wal_max_size = uint64_t{256} << 20;
     uint32_t max_concurrent_writes = 100;
     uint64_t read_cache_size = uint64_t{128} << 20;
-    uint32_t scrub_rate_mbps = 10;      // 0 = no scrub in the background
     Nanos scrub_pause = kDay;           // not in the file
     Nanos gc_delay = 86'400 * kSecond;  // removed chunks stay in the trash this long [18]
     AuthConfig auth;
     LogOptions log;
-    SettingValues given_settings;  // the cluster-wide keys that the file names
-    std::string remark;            // for the log, about what the file says
+    SettingValues settings;  // the cluster-wide keys that the file names
+    std::string remark;      // for the log, about what the file says
 
     // For tests and the simulator: sizes of the store's files, 0 = the store's defaults.
     uint64_t wal_segment_size = 0;
@@ -59,6 +56,5 @@ struct ChunkdConfig {
 
 Result<ChunkdConfig> load_chunkd_config(FileSystem& fs, const std::string& path);
 Result<ChunkdConfig> parse_chunkd_config(const std::string& text, const std::string& file_name);
-uint32_t usable_scrub_rate(uint64_t configured_mbps);
 
 }  // namespace lumeofs::chunkd

@@ -4,23 +4,26 @@
 // single-thread: the loop.
 #pragma once
 
-#include "chunkd/config.h"
+#include <string>
+
 #include "common/admin/json.h"
+#include "common/base/settings.h"
 
 namespace lumeofs::chunkd {
 
 class LiveSettings {
 public:
-    explicit LiveSettings(const ChunkdConfig& file);
+    explicit LiveSettings(const SettingValues& file) : file_(file) {}
 
-    // Takes HeartbeatReply.settings. True if it has changed, and `config` with it.
-    bool follow(const std::string& text, ChunkdConfig* config);
+    // Takes HeartbeatReply.settings. True if it has changed.
+    bool follow(const std::string& text);
+    uint64_t get(const SettingSpec& spec) const {
+        return (stored_.has(spec) ? stored_ : file_).get(spec);
+    }
     Json account() const;  // for GET /status; see metad/admin/routes/settings.h
 
 private:
-    uint64_t value_of(const SettingSpec& spec) const;
-
-    const SettingValues given_, configured_;
+    const SettingValues file_;
     SettingValues stored_;
     std::string text_;
 };

@@ -279,9 +279,10 @@ bool ChunkdServer::beaten(uint32_t group, const wire::HeartbeatReplyT& reply) {
                    : standings_->obey(group, newest);
     }
     if (group != 0) return true;
-    if (settings_.follow(reply.settings, &config_)) {
-        store_->set_shares(config_.reserve_percent, config_.gc_keep_percent);
-        if (upkeep_) upkeep_->set_scrub_rate(config_.scrub_rate_mbps * kMegabyte);
+    if (settings_.follow(reply.settings)) {
+        store_->set_shares(static_cast<uint32_t>(settings_.get(setting::kReservePercent)),
+                           static_cast<uint32_t>(settings_.get(setting::kGcKeepPercent)));
+        if (upkeep_) upkeep_->set_scrub_rate(settings_.get(setting::kScrubRate) * kMegabyte);
     }
     if (planted_bug("volumes.one_lease_for_all"))
         for_each_tenant([&reply](Tenant& one) { one.metad().renew_lease(reply); });
@@ -316,7 +317,7 @@ void ChunkdServer::begin_upkeep() {
         *store_,
         *driver(),
         prng_.fork("upkeep"),
-        Upkeep::Options{config_.scrub_rate_mbps * kMegabyte,
+        Upkeep::Options{settings_.get(setting::kScrubRate) * kMegabyte,
                         config_.gc_delay,
                         config_.scrub_pause,
                         [this] { for_each_tenant(&Tenant::report_holdings); },

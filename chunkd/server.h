@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "chunkd/config.h"
 #include "chunkd/live_settings.h"
 #include "chunkd/metads_file.h"
 #include "chunkd/replication/base/context.h"
@@ -114,7 +115,7 @@ private:
     ChunkdEnv env_;
     ChunkdConfig config_;
     DisksFile disks_at_start_;
-    LiveSettings settings_{config_};
+    LiveSettings settings_{config_.settings};
     MetadsFile metads_file_{env_.fs, config_.metads_file};
     Prng prng_;
     RequestStats requests_;

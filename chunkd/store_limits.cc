@@ -8,8 +8,8 @@ namespace lumeofs::chunkd {
 store::StoreOptions store_limits(const ChunkdConfig& config) {
     store::StoreOptions options;
     options.wal_max_size = config.wal_max_size;
-    options.reserve_percent = config.reserve_percent;
-    options.garbage_percent = config.gc_keep_percent;
+    options.reserve_percent = static_cast<uint32_t>(config.settings.get(setting::kReservePercent));
+    options.garbage_percent = static_cast<uint32_t>(config.settings.get(setting::kGcKeepPercent));
     options.cache_bytes = config.cache_bytes != 0 ? config.cache_bytes : config.read_cache_size;
     options.read_cache_bytes = std::min(options.read_cache_bytes, config.read_cache_size / 2);
     if (config.wal_segment_size != 0) options.wal_segment_size = config.wal_segment_size;

@@ -92,28 +92,13 @@ void read_vip(JsonConfig& json, MetadConfig* config) {
                     "an IP address that no host uses as its own, such as 10.1.2.140");
 }
 
-void read_settings(JsonConfig& json, MetadConfig* config) {
-    const auto number = [&](const SettingSpec& spec) {
-        return read_setting(json, spec, &config->given_settings);
-    };
-    config->election_timeout = static_cast<Nanos>(number(setting::kElectionTimeout)) * kMillisecond;
-    config->heartbeat_interval =
-        static_cast<Nanos>(number(setting::kHeartbeatInterval)) * kMillisecond;
+void check_settings(JsonConfig& json, const SettingValues& values) {
     // Leases follow from the election timeout (server.cc); this is the one that they cannot mend
     // [36].
-    if (config->heartbeat_interval * 4 > config->election_timeout) {
+    if (values.get(setting::kHeartbeatInterval) * 4 > values.get(setting::kElectionTimeout))
         json.refuse("heartbeat_interval", "at most a quarter of election_timeout");
-    }
-    config->raft_log_max_size = number(setting::kRaftLogMaxSize);
-    config->default_replicas = static_cast<uint32_t>(number(setting::kDefaultReplicas));
-    config->min_write_replicas = static_cast<uint32_t>(number(setting::kMinWriteReplicas));
-    if (config->min_write_replicas > config->default_replicas) {
+    if (values.get(setting::kMinWriteReplicas) > values.get(setting::kDefaultReplicas))
         json.refuse("min_write_replicas", "at most default_replicas");
-    }
-    config->grow_replicas = json.flag("grow_replicas", false);
-    config->trash = static_cast<Nanos>(number(setting::kTrashDays)) * kDay;
-    config->node_timeout = static_cast<Nanos>(number(setting::kNodeTimeout)) * kMillisecond;
-    config->recovery_rate_mbps = number(setting::kRecoveryRate);
 }
 
 Result<MetadConfig> read(JsonConfig json) {
@@ -146,11 +131,11 @@ Result<MetadConfig> read(JsonConfig json) {
     if (json.has("history_file") && (!config.history_file.starts_with('/') ||
                                      config.history_file.starts_with(config.data_dir + "/")))
         json.refuse("history_file", "an absolute path outside data_dir");
-    read_settings(json, &config);
+    config.settings = read_settings(json, SettingSpec::metad);
+    check_settings(json, config.settings);
+    config.grow_replicas = json.flag("grow_replicas", false);
     config.database_cache_size = json.number(
         "database_cache_size", config.database_cache_size, 1 << 20, uint64_t{1} << 40, "bytes");
-    // Accepted for configurations of release dbbb53f, where it had no effect either.
-    json.number("slow_request_ms", 500, 1, 3'600'000, "milliseconds");
     JsonConfig log = json.section("log");
     parse_log_level(log.choice("level", "info", {"trace", "debug", "info", "warn", "error", "off"}),
                     &config.log.level);
@@ -201,27 +186,13 @@ std::string peers_file_text(const std::vector<PeerConfig>& peers) {
     return fmt::format("{{\"peers\": [\n{}\n]}}\n", fmt::join(lines, ",\n"));
 }
 
-SettingValues settings_in(const MetadConfig& config) {
-    const auto count = [](Nanos time, Nanos unit) { return static_cast<uint64_t>(time / unit); };
-    return {{setting::kDefaultReplicas.key, config.default_replicas},
-            {setting::kMinWriteReplicas.key, config.min_write_replicas},
-            {setting::kNodeTimeout.key, count(config.node_timeout, kMillisecond)},
-            {setting::kRecoveryRate.key, config.recovery_rate_mbps},
-            {setting::kTrashDays.key, count(config.trash, kDay)},
-            {setting::kElectionTimeout.key, count(config.election_timeout, kMillisecond)},
-            {setting::kHeartbeatInterval.key, count(config.heartbeat_interval, kMillisecond)},
-            {setting::kRaftLogMaxSize.key, config.raft_log_max_size}};
-}
-
-void override_at_start(const SettingValues& stored, MetadConfig* config) {
-    for (const auto& [key, value] : stored) {
-        const auto time = [count = value] { return static_cast<Nanos>(count) * kMillisecond; };
-        if (key == setting::kElectionTimeout.key) config->election_timeout = time();
-        if (key == setting::kHeartbeatInterval.key) config->heartbeat_interval = time();
-        if (key == setting::kRaftLogMaxSize.key) config->raft_log_max_size = value;
-    }
+SettingValues settings_at_start(const SettingValues& file, const SettingValues& stored) {
+    SettingValues values = file.overridden_by(stored);
     // One of the two may come from this file, which the leader has not seen.
-    config->heartbeat_interval = std::min(config->heartbeat_interval, config->election_timeout / 4);
+    values.set(setting::kHeartbeatInterval,
+               std::min(values.get(setting::kHeartbeatInterval),
+                        values.get(setting::kElectionTimeout) / 4));
+    return values;
 }
 
 }  // namespace lumeofs::metad

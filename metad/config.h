@@ -24,7 +24,6 @@ struct PeerConfig {
     std::string address;  // host:port of its RPC port
 };
 
-// MetadConfig is large on purpose: it has one field for each configuration key.
 struct MetadConfig {
     NodeId node_id;
     std::string address = "127.0.0.1";
@@ -35,23 +34,16 @@ struct MetadConfig {
     std::vector<PeerConfig> peers;  // all members at the first start, this one included
     std::string peers_file;         // notes the group as it has become; at a start it gives `peers`
     std::string history_file;       // see history_file.h; "": none
-    Nanos election_timeout = kElectionTimeoutMin;
-    Nanos heartbeat_interval = kRaftHeartbeat;
-    uint64_t raft_log_max_size = uint64_t{256} << 20;
     uint64_t database_cache_size = uint64_t{256} << 20;
-    uint32_t default_replicas = 3;
-    uint32_t min_write_replicas = 2;
     bool grow_replicas = false;
     bool require_encryption = false;
-    Nanos trash = 0;
-    Nanos node_timeout = 30 * kSecond;
-    uint64_t recovery_rate_mbps = 200;  // of each chunkd; 0 = no limit
-    uint64_t coded_min_bytes = 0;       // for tests, no key of the file; 0 = as usual
+    uint64_t coded_min_bytes = 0;  // for tests, no key of the file; 0 = as usual
     AuthConfig auth;
     ExportRules exports;
     LogOptions log;
-    SettingValues given_settings;  // the cluster-wide keys that the file names
-    std::string remark;            // about the files, for the log
+    SettingValues settings;           // the cluster-wide keys that the file names
+    SettingValues settings_at_start;  // not in the file: see settings_at_start()
+    std::string remark;               // about the files, for the log
 
     std::string listen_address() const { return address + ":" + std::to_string(port); }
 };
@@ -59,9 +51,7 @@ struct MetadConfig {
 Result<MetadConfig> load_metad_config(FileSystem& fs, const std::string& path);
 std::string peers_file_text(const std::vector<PeerConfig>& peers);
 
-// The values of the cluster-wide keys.
-SettingValues settings_in(const MetadConfig& config);
-// Lets `stored`, from `lumeofs config set`, override the keys that are read only at the start.
-void override_at_start(const SettingValues& stored, MetadConfig* config);
+// For the settings that are read only at the start. `stored` is from `lumeofs config set`.
+SettingValues settings_at_start(const SettingValues& file, const SettingValues& stored);
 
 }  // namespace lumeofs::metad

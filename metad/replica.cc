@@ -20,32 +20,30 @@ ServiceSettings settings_of(const MetadConfig& config, const MetadEnv& env) {
     ServiceSettings settings;
     settings.keys = env.keys;
     settings.self = config.node_id;
-    settings.default_replicas = config.default_replicas;
-    settings.min_write_replicas = config.min_write_replicas;
+    settings.file = config.settings;
     settings.grow_replicas = config.grow_replicas;
-    settings.trash = config.trash;
-    settings.node_timeout = config.node_timeout;
-    settings.recovery_rate = config.recovery_rate_mbps * kMegabyte;
     if (config.coded_min_bytes != 0) settings.coded_min_bytes = config.coded_min_bytes;
-    settings.node_lease = std::max(kNodeLease, kBeat + 2 * config.election_timeout + kSecond);
+    const Nanos election = config.settings_at_start.duration(setting::kElectionTimeout);
+    settings.node_lease = std::max(kNodeLease, kBeat + 2 * election + kSecond);
     settings.client_lease = std::max(kClientLease, settings.node_lease);
     return settings;
 }
 
 // `config set` accepts nothing below the default, and `config unset` returns to the files.
 Nanos lowest_election_timeout(const MetadConfig& config) {
-    const auto file = config.given_settings.find(setting::kElectionTimeout.key);
-    if (file == config.given_settings.end()) return kElectionTimeoutMin;
-    return std::min(kElectionTimeoutMin, static_cast<Nanos>(file->second) * kMillisecond);
+    return std::min(kElectionTimeoutMin, config.settings.duration(setting::kElectionTimeout));
 }
 
+// The file's values that are compared among the metads, and copied to new ones.
 Json shared_keys(const MetadConfig& config) {
-    Json keys = {{"election_timeout", config.election_timeout / kMillisecond},
-                 {"trash_days", config.trash / kDay},
-                 {"heartbeat_interval", config.heartbeat_interval / kMillisecond},
-                 {"node_timeout", config.node_timeout / kMillisecond},
-                 {"recovery_rate_mbps", config.recovery_rate_mbps},
-                 {"vip_address", config.vip_address.empty() ? "none" : config.vip_address}};
+    Json keys;
+    for (const SettingSpec& spec : {setting::kElectionTimeout,
+                                    setting::kTrashDays,
+                                    setting::kHeartbeatInterval,
+                                    setting::kNodeTimeout,
+                                    setting::kRecoveryRate})
+        keys.set(spec.key, config.settings.get(spec));
+    keys.set("vip_address", config.vip_address.empty() ? "none" : config.vip_address);
     if (config.require_encryption) keys.set("require_encryption", true);
     return config.grow_replicas ? keys.set("grow_replicas", true) : keys;
 }
@@ -154,11 +152,12 @@ Status Replica::open_raft() {
     options.peers = place_.peers;
     std::ranges::sort(options.peers, {}, &raft::Member::id);
     options.seed = shelter_.prng.next();
-    options.election_ticks = ticks(config_.election_timeout);
-    options.heartbeat_ticks = ticks(config_.heartbeat_interval);
+    const SettingValues& values = config_.settings_at_start;
+    options.election_ticks = ticks(values.duration(setting::kElectionTimeout));
+    options.heartbeat_ticks = ticks(values.duration(setting::kHeartbeatInterval));
     options.start_pause_ticks = options.election_ticks;
     options.others_election_ticks = ticks(lowest_election_timeout(config_));
-    options.log_bytes_max = config_.raft_log_max_size;
+    options.log_bytes_max = values.get(setting::kRaftLogMaxSize);
     if (place_.group != 0) {
         options.log_bytes_max /= kVolumesShare;
         options.segment_bytes = kVolumeSegmentBytes;

@@ -194,14 +194,13 @@ Status MetadServer::start(const std::function<void()>& free_port) {
     LFS_TRY(history_.load());
     if (state().is_bootstrapped()) LFS_TRY(history_.check(state()));
     LFS_TRY(check_key());  // leftovers on a mount point may be of any cluster
-    const SettingValues configured = settings_in(config_);
-    override_at_start(stored_settings(state().records()), &config_);
+    config_.settings_at_start =
+        settings_at_start(config_.settings, stored_settings(state().records()));
     LFS_TRY(first_->open());
     // After a power failure, a young cluster may be in the log alone.
     if (raft().log().last()) LFS_TRY(history_.check(state()));
     if (state().is_bootstrapped()) history_.record(raft().cluster(), state().cluster().generation);
-    use_local_settings(first_->admin().here(),
-                       {config_.given_settings, configured, settings_in(config_)});
+    first_->admin().here().settings = {config_.settings, config_.settings_at_start};
     volumes_ = std::make_unique<Volumes>(
         shelter, *lanes_, *first_, std::bind_front(&MetadServer::door, this));
     first_->admin().here().volumes = volumes_.get();

@@ -197,9 +197,10 @@ Status Volumes::open(Room& room, bool founds) {
         LFS_ASSIGN(auto log,
                    consensus::SharedLog::open(fs, config.data_dir, Prng(shelter_.prng.next())));
         neighbours_ = std::make_unique<consensus::Neighbours>(
-            shelter_.env.loop, std::move(log), ticks(config.heartbeat_interval), [this] {
-                lanes_.send_now();
-            });
+            shelter_.env.loop,
+            std::move(log),
+            ticks(config.settings_at_start.duration(setting::kHeartbeatInterval)),
+            [this] { lanes_.send_now(); });
     }
     LFS_ASSIGN(const bool is_half_erased, fs.exists(dir_of(room) + "/" + kErasing));
     if (is_half_erased) return erase(room);

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <sys/stat.h>
 
+#include "common/base/release.h"
 #include "common/base/words.h"
 #include "common/wire/merge_marker.h"
 #include "mirror/conflicts.h"
@@ -492,6 +493,10 @@ Status tell_items(Meeting& meeting, Reunion what, const wire::MirrorCut& common,
 Status reunite(Line& line, Reunion what, const Say& say) {
     LFS_ASSIGN(const wire::MirrorViewT home, line.view(line.home));
     LFS_ASSIGN(const wire::MirrorViewT away, line.view(line.away));
+    // A site of the previous release can be in a format that ignores the steps of a merge.
+    if (const uint32_t format = std::min(home.format, away.format);
+        format < own_release().oldest_format)
+        return own_release().check_format(format);
     const bool is_home = home.state->role == wire::MirrorRole::deposed;
     const wire::MirrorStateT &replaced = *(is_home ? home : away).state,
                              &serving = *(is_home ? away : home).state;

@@ -7,8 +7,8 @@
 // rises only when all nodes can work in the new one (metad/admin/health). It never falls.
 // Format 0 is that of a cluster in which none is recorded.
 //
-// A release RUNS IN its oldest to its newest format, and OPENS all earlier ones too: a leader raises
-// such a format before it serves (metad/service/format_raise.h), and a chunkd waits for that.
+// A release RUNS IN its oldest to its newest format, and OPENS all earlier ones too. A leader
+// raises such a format before it serves (metad/service/format_raise.h), and a chunkd waits for it.
 // Pure.
 #pragma once
 

@@ -7,6 +7,7 @@
 #include <map>
 #include <string_view>
 
+#include "common/base/assert.h"
 #include "common/base/limits.h"
 
 namespace lumeofs {
@@ -22,8 +23,29 @@ struct SettingSpec {
     std::string_view unit;  // as JsonConfig::number() takes it
 };
 
-// By SettingSpec::key, in the unit of each.
-using SettingValues = std::map<std::string_view, uint64_t>;
+// Values of some settings, in the unit of each. The others have their defaults.
+class SettingValues {
+public:
+    void set(const SettingSpec& spec, uint64_t value) { values_[spec.key] = value; }
+    bool has(const SettingSpec& spec) const { return values_.contains(spec.key); }
+
+    uint64_t get(const SettingSpec& spec) const {
+        const auto found = values_.find(spec.key);
+        return found == values_.end() ? spec.fallback : found->second;
+    }
+    // Requires: the unit is days or milliseconds.
+    Nanos duration(const SettingSpec& spec) const {
+        LFS_ASSERT(spec.unit == "days" || spec.unit == "milliseconds");
+        return static_cast<Nanos>(get(spec)) * (spec.unit == "days" ? kDay : kMillisecond);
+    }
+    SettingValues overridden_by(SettingValues others) const {
+        others.values_.insert(values_.begin(), values_.end());
+        return others;
+    }
+
+private:
+    std::map<std::string_view, uint64_t> values_;
+};
 
 namespace setting {
 
@@ -47,9 +69,8 @@ inline constexpr Spec kReservePercent{
     "reserve_percent", Spec::chunkd, Spec::live, 5, 0, 50, "percent"};
 inline constexpr Spec kGcKeepPercent{
     "gc_keep_percent", Spec::chunkd, Spec::live, 10, 0, 50, "percent"};
-// Release dbbb53f allowed up to 100,000. Such values stay valid and select the highest rate.
 inline constexpr Spec kScrubRate{
-    "scrub_rate_mbps", Spec::chunkd, Spec::live, 10, 0, 100'000, "megabytes per second"};
+    "scrub_rate_mbps", Spec::chunkd, Spec::live, 10, 0, 1'000, "megabytes per second"};
 
 inline constexpr Spec kAll[] = {kDefaultReplicas,
                                 kMinWriteReplicas,

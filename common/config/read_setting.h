@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads a key of common/base/settings.h from a configuration.
+// Reads the keys of common/base/settings.h from a configuration.
 #pragma once
 
 #include "common/base/settings.h"
@@ -7,11 +7,15 @@
 
 namespace lumeofs {
 
-// `given` gets the value if the configuration names the key.
-inline uint64_t read_setting(JsonConfig& json, const SettingSpec& spec, SettingValues* given) {
-    const uint64_t value = json.number(spec.key, spec.fallback, spec.low, spec.high, spec.unit);
-    if (json.has(spec.key)) (*given)[spec.key] = value;
-    return value;
+// Those of the daemon's settings that the configuration names.
+inline SettingValues read_settings(JsonConfig& json, SettingSpec::Daemon daemon) {
+    SettingValues given;
+    for (const SettingSpec& spec : setting::kAll) {
+        if (spec.daemon != daemon) continue;
+        const uint64_t value = json.number(spec.key, spec.fallback, spec.low, spec.high, spec.unit);
+        if (json.has(spec.key)) given.set(spec, value);
+    }
+    return given;
 }
 
 }  // namespace lumeofs

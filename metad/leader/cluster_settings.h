@@ -13,7 +13,6 @@
 
 namespace lumeofs::metad {
 
-class LeaderCore;
 struct ServiceSettings;
 
 SettingValues stored_settings(const Records& records);
@@ -24,12 +23,8 @@ struct ReplicaGoal {
     bool is_least_stored = false;
     bool is_pursued = false;  // otherwise the numbers are those of the state, and stay
 };
-ReplicaGoal replica_goal(const Records& records,
-                         const ClusterRow& now,
-                         const ServiceSettings& file);
+ReplicaGoal replica_goal(const Records& records, const ClusterRow& now, const ServiceSettings& own);
 
-// Gives the leader the stored values of the live settings, or else those of its file.
-void apply_settings(LeaderCore& leader, const ServiceSettings& file);
 // For HeartbeatReply.settings; empty if no key of the chunkds is set.
 std::string chunkd_settings_text(const Records& records);
 

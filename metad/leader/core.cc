@@ -31,7 +31,6 @@ LeaderCore::LeaderCore(Loop& loop_in,
       since(loop_in.now()),
       term(consensus_in.term()),
       requests(std::make_shared<RequestStats>(loop)) {
-    apply_settings(*this, settings_in);
     lease_lengths.inherit();
 }
 
@@ -114,6 +113,11 @@ const Records& LeaderCore::records() const {
     return records_;
 }
 
+const SettingValues& LeaderCore::config() const {
+    node_rows();
+    return config_;
+}
+
 ClusterFormat LeaderCore::format() const { return record::Format::load(records()); }
 
 void LeaderCore::propose(const RecordChange& change, std::function<void(Status)> done) {
@@ -154,6 +158,7 @@ const std::vector<NodeRow>& LeaderCore::node_rows() const {
         }
         node_rows_ = std::move(rows);
         records_ = state.records();
+        config_ = settings.file.overridden_by(stored_settings(records_));
         node_rows_version_ = now;
     }
     return node_rows_;

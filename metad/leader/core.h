@@ -17,6 +17,7 @@
 
 #include "common/base/lifetime.h"
 #include "common/base/prng.h"
+#include "common/base/settings.h"
 #include "common/env/request_stats.h"
 #include "metad/leader/disk_room.h"
 #include "metad/leader/lease_lengths.h"
@@ -28,18 +29,13 @@ namespace lumeofs::metad {
 
 struct ServiceSettings {
     NodeId self;
-    uint32_t default_replicas = 3;  // until the cluster's own are in the state
-    uint32_t min_write_replicas = 2;
-    bool grow_replicas = false;  // the two above are a goal (replica_growth.h)
-    // Offline for this long: repair moves its replicas elsewhere.
-    Nanos node_timeout = 30 * kSecond;
-    Nanos maintenance = 600 * kSecond;  // the same after a clean stop
+    SettingValues file;          // of this metad's configuration; see LeaderCore::config()
+    bool grow_replicas = false;  // the file's numbers of replicas are a goal (replica_growth.h)
+    Nanos maintenance = 600 * kSecond;  // node_timeout after a clean stop
     // A leader waits so long for a lease to expire. It may grant shorter ones (lease_lengths.h).
     Nanos node_lease = kNodeLease;
     Nanos client_lease = kClientLease;
     uint32_t joins_per_node = 8;  // replicas that one node is being filled with at a time
-    uint64_t recovery_rate = 0;   // bytes a second that a node copies; 0 = no limit
-    Nanos trash = 0;              // removed names are kept so long, unless a rule says otherwise
     uint64_t coded_min_bytes = uint64_t{1} << 20;  // shorter chunks would save no space
     std::shared_ptr<auth::ClusterKeys> keys = {};  // null: it has none
     std::shared_ptr<ExportRules> exports = std::make_shared<ExportRules>();
@@ -59,7 +55,7 @@ public:
     Loop& loop;
     Consensus& consensus;
     StateMachine& state;
-    ServiceSettings settings;                    // changed by apply_settings() and lease_lengths
+    ServiceSettings settings;                    // changed by lease_lengths
     const std::shared_ptr<ClusterView> cluster;  // credentials and the map are asked there
     Prng prng;
     const Nanos since;  // when this leadership began
@@ -82,6 +78,8 @@ public:
 
     // Read again when one has changed. The types in metad/namespace/records load from them.
     const Records& records() const;
+    // The settings in force: those of `lumeofs config set`, or else those of this metad's file.
+    const SettingValues& config() const;
     bool is_removed(NodeId id) const;
     bool is_decommissioning(NodeId id) const;
     bool is_stopped() const;                  // by `lumeofs cluster stop`
@@ -115,6 +113,7 @@ private:
     bool has_unproposed_step_ = false;
     mutable std::vector<NodeRow> node_rows_;
     mutable Records records_;
+    mutable SettingValues config_ = settings.file;
     mutable std::map<NodeId, uint64_t> node_versions_;
     mutable uint64_t node_rows_version_ = 0;
 };

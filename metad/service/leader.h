@@ -4,7 +4,6 @@
 #pragma once
 
 #include "metad/chunks/state/chunkds.h"
-#include "metad/leader/cluster_settings.h"
 #include "metad/service/change_waits.h"
 #include "metad/sessions/state/clients.h"
 
@@ -18,12 +17,6 @@ struct Leader final : LeaderCore {
            Prng prng_in)
         : LeaderCore(loop_in, consensus_in, state_in, settings_in, prng_in) {
         chunkds.clients = &clients;
-    }
-
-    // Follows `lumeofs config set`; `file` has the values of the configuration file.
-    void update_settings(const ServiceSettings& file) {
-        apply_settings(*this, file);
-        chunkds.pace.set_rate(settings.recovery_rate);
     }
 
     Chunkds chunkds{*this};

@@ -3,6 +3,7 @@
 
 #include "common/base/log.h"
 #include "common/base/release.h"
+#include "common/base/words.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
 #include "metad/chunks/configs/config_service.h"
@@ -11,7 +12,6 @@
 #include "metad/chunks/repair/housekeeper.h"
 #include "metad/chunks/repair/planner.h"
 #include "metad/chunks/repair/stray_copies.h"
-#include "metad/leader/cluster_settings.h"
 #include "metad/leader/export_rules.h"
 #include "metad/service/cluster_follower.h"
 #include "metad/service/mirror_service.h"
@@ -80,12 +80,12 @@ struct MetadService::Leadership {
           follower(*leader),
           quick(loop),
           slow(loop) {
-        quick.repeat(kQuickTick, [this, settings] { quick_tick(settings); });
+        quick.repeat(kQuickTick, [this] { quick_tick(); });
         slow.repeat(kBeat, [this] { beat(); });
     }
 
-    void quick_tick(const ServiceSettings& settings) {
-        leader->update_settings(settings);
+    void quick_tick() {
+        leader->chunkds.pace.set_rate(leader->config().get(setting::kRecoveryRate) * kMegabyte);
         configs.tick();
         sessions.tick();
         old.tick();
@@ -230,8 +230,11 @@ void MetadService::bootstrap() {
     command.cluster_id_high = key ? key->cluster_id_high : prng_.next();
     command.cluster_id_low = key ? key->cluster_id_low : prng_.next();
     command.format = own_release().newest_format;
-    command.default_replicas = settings_.grow_replicas ? 1 : settings_.default_replicas;
-    command.min_write_replicas = settings_.grow_replicas ? 1 : settings_.min_write_replicas;
+    const auto initial = [this](const SettingSpec& spec) {
+        return settings_.grow_replicas ? 1 : static_cast<uint32_t>(settings_.file.get(spec));
+    };
+    command.default_replicas = initial(setting::kDefaultReplicas);
+    command.min_write_replicas = initial(setting::kMinWriteReplicas);
     if (settings_.group != 0) {
         const ClusterRow cluster = settings_.cluster->state.cluster();
         command.cluster_id_high = cluster.cluster_id_high;

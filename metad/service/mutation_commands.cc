@@ -17,7 +17,7 @@ Result<wire::ApplyMutationT> single_command(Leader& leader,
                                             RunningMutation& run,
                                             bool is_opening) {
     wire::ApplyMutationT command;
-    command.trash_ns = leader.settings.trash;
+    command.trash_ns = leader.config().duration(setting::kTrashDays);
     if (auto* op = run.mutation.op.AsAllocate()) {
         const InodeId ino{op->ino};
         const auto missing = leader.state.missing_chunks(ino, op->first, op->count, run.session);
@@ -50,7 +50,7 @@ wire::ApplyMutationT batch_command(Leader& leader,
                                    const RunningMutation& run) {
     wire::ApplyMutationT command;
     command.mutation = std::make_unique<wire::MutationT>(run.mutation);
-    command.trash_ns = leader.settings.trash;
+    command.trash_ns = leader.config().duration(setting::kTrashDays);
     sessions.directories().check(run.session, command.mutation->batch.get());
     sessions.loans().restrict(run.session, command.mutation->batch.get());
     command.mutation->op.Reset();

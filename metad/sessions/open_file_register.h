@@ -7,7 +7,8 @@
 //
 // An Attach declares the open files, and each renewal reports the changes. They are recorded once
 // per beat, for all sessions together. The current leader also counts the files that were requested
-// since the last two renewals or are open for writing, and records them when the session becomes dormant.
+// since the last two renewals or are open for writing, and records them when the session becomes
+// dormant.
 // single-thread: the metad loop.
 #pragma once
 

@@ -166,9 +166,6 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
         for (uint64_t ino : back->others)
             clients_.leases.give_back(id, InodeId{ino}, leader_.loop.now());
         answer(take_read_leases(clients_, *session, *back));
-    } else if (request.op.AsGiveBackRead()) {
-        clients_.readers.drop_session(id);
-        answer({});
     } else if (const auto* ack = request.op.AsRecallAck()) {
         acknowledge_recall(id, *ack);
         answer({});

@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/base/cluster_format.h"
 #include "common/base/log.h"
 #include "metad/namespace/state_machine.h"
 #include "tests/sim/pending_files.h"

@@ -5,6 +5,7 @@
 #include <memory>
 #include <vector>
 
+#include "metad/service/metad_service.h"
 #include "tests/sim/change_watch.h"
 #include "tests/sim/class_watch.h"
 #include "tests/sim/keepers.h"

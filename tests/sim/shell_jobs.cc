@@ -5,7 +5,6 @@
 
 #include <algorithm>
 
-#include "common/base/cluster_format.h"
 #include "common/wire/footprint.h"
 #include "metad/namespace/state_machine.h"
 

@@ -135,8 +135,9 @@ ChunkdFacts chunkd_of(const LeaderParts& at,
     node.silent = now - std::max({live.last_beat, live.here_since, leader.since});
     node.in_state = node.online() ? now - live.here_since : node.silent;
     if (leader.chunkds.expected_back(row.id) && !leader.is_stopped()) {
-        const ServiceSettings& waits = leader.settings;
-        node.waited_for = (live.goodbye ? waits.maintenance : waits.node_timeout) - node.silent;
+        node.waited_for = (live.goodbye ? leader.settings.maintenance
+                                        : leader.config().duration(setting::kNodeTimeout)) -
+                          node.silent;
     }
     node.total_bytes = live.total_bytes;
     node.free_bytes = live.free_bytes;

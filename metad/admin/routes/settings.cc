@@ -11,11 +11,6 @@
 namespace lumeofs::metad {
 namespace {
 
-uint64_t value_or_default(const SettingValues& values, const SettingSpec& spec) {
-    const auto found = values.find(spec.key);
-    return found == values.end() ? spec.fallback : found->second;
-}
-
 // The value that this metad would start with, or that the group's replicas are to reach.
 uint64_t target_of(Here& here, const Records& records, const SettingSpec& spec) {
     if (setting::counts_replicas(spec)) {
@@ -24,8 +19,7 @@ uint64_t target_of(Here& here, const Records& records, const SettingSpec& spec) 
         return spec.key == setting::kDefaultReplicas.key ? goal.usual : goal.least;
     }
     const auto stored = record::Setting::load(records, spec);
-    const uint64_t value =
-        stored ? stored->value : value_or_default(here.settings.configured, spec);
+    const uint64_t value = stored ? stored->value : here.settings.given.get(spec);
     if (spec.key != setting::kHeartbeatInterval.key) return value;
     return std::min(value, target_of(here, records, setting::kElectionTimeout) / 4);
 }
@@ -243,14 +237,6 @@ void answer_change(
 
 }  // namespace
 
-void use_local_settings(Here& here, LocalSettings local) {
-    // `config` is compared among the metads and copied to new ones, so it has the file's values.
-    for (const auto& [key, value] : local.configured) {
-        if (!here.config[key].is_null()) here.config.set(key, value);
-    }
-    here.settings = std::move(local);
-}
-
 Json own_settings(Here& here) {
     Json out = Json::object();
     if (!here.state.is_bootstrapped()) return out;
@@ -262,13 +248,13 @@ Json own_settings(Here& here) {
         const auto stored = record::Setting::load(records, spec);
         const uint64_t target = target_of(here, records, spec);
         uint64_t value = target;
-        if (spec.effect == SettingSpec::at_start) value = value_or_default(local.at_start, spec);
+        if (spec.effect == SettingSpec::at_start) value = local.at_start.get(spec);
         if (spec.key == setting::kDefaultReplicas.key) value = cluster.default_replicas;
         if (spec.key == setting::kMinWriteReplicas.key) value = cluster.min_write_replicas;
         out.set(spec.key,
                 {{"value", value},
                  {"target", target},
-                 {"file", local.given.contains(spec.key) ? Json(local.given.at(spec.key)) : Json()},
+                 {"file", local.given.has(spec) ? Json(local.given.get(spec)) : Json()},
                  {"is_set", stored && !stored->is_from_file}});
     }
     return out;
@@ -299,7 +285,7 @@ void change_setting(Office& at, const ApiRequest& request, const ApiDone& done) 
     LFS_OR_ANSWER(const SettingSpec spec, find_setting(request.subject));
     const bool unsets = request.method == "DELETE";
     LFS_OR_ANSWER(const uint64_t value,
-                  unsets ? Result<uint64_t>(value_or_default(at.here.settings.configured, spec))
+                  unsets ? Result<uint64_t>(at.here.settings.given.get(spec))
                          : parse_setting(spec, request.arguments["value"]));
     const uint64_t before = target_of(at.here, at.leader.records(), spec);
     const auto stored = record::Setting::load(at.leader.records(), spec);
@@ -312,7 +298,6 @@ void change_setting(Office& at, const ApiRequest& request, const ApiDone& done) 
     const record::Setting changed{spec.key, value, unsets};
     const bool erases = unsets && !setting::counts_replicas(spec);
     at.leader.propose(erases ? changed.erase() : changed.save(), on_success(done, [=, &at] {
-                          at.leader.update_settings(at.here.service.settings());
                           if (spec.daemon == SettingSpec::chunkd) at.leader.chunkds.call_all();
                           answer_change(at, spec, before, at.leader.loop.now() + kSecond, done);
                       }));

@@ -18,12 +18,10 @@ namespace lumeofs::metad {
 struct Here;
 
 struct LocalSettings {
-    SettingValues given;       // by the file
-    SettingValues configured;  // by the file or by default
-    SettingValues at_start;    // with the stored settings that this metad had then
+    SettingValues given;     // by the file
+    SettingValues at_start;  // with the stored settings that this metad had then
 };
 
-void use_local_settings(Here& here, LocalSettings local);
 Json own_settings(Here& here);
 
 }  // namespace lumeofs::metad

@@ -265,7 +265,7 @@ void list_trash_times(Office& at, const ApiRequest& request, const ApiDone& done
     ApiAnswer list = rule_list(at, rules, limit, [](const RuleRow& rule) {
         return Json{{"keep_seconds", rule.trash.value_or(0) / kSecond}, {"inherited", false}};
     });
-    list.json.set("default_seconds", at.leader.settings.trash / kSecond);
+    list.json.set("default_seconds", at.leader.config().duration(setting::kTrashDays) / kSecond);
     done(list);
 }
 
@@ -371,8 +371,8 @@ void show_or_set_trash_time(Office& at, const ApiRequest& request, const ApiDone
         settings = {{std::string(kTrashName), keep.text() == "inherit" ? Json() : keep.text()}};
     with_path(at, request, done, [=, &at](InodeId ino, const std::string& path) {
         set_rules(at, ino, path, settings, done, [=, &at] {
-            const Nanos kept =
-                at.leader.state.trash_time_of(ino).value_or(at.leader.settings.trash);
+            const Nanos kept = at.leader.state.trash_time_of(ino).value_or(
+                at.leader.config().duration(setting::kTrashDays));
             done({200,
                   {{"path", path},
                    {"keep_seconds", kept / kSecond},

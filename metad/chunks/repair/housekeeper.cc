@@ -203,7 +203,7 @@ std::optional<NodeId> Housekeeper::choose_target(const ChunkRow& row) {
         const bool learns = chunkds_.nodes.usable(node) &&
                             !chunkds_.nodes.knows_removed(node, row.id) &&
                             leader_.loop.now() - chunkds_.nodes.find(node)->here_since <
-                                leader_.settings.node_timeout;
+                                leader_.config().duration(setting::kNodeTimeout);
         expected |= learns || chunkds_.expected_back(node);
     }
     if (target) return target;

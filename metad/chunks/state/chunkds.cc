@@ -19,7 +19,7 @@ Chunkds::Chunkds(LeaderCore& leader_in)
     : leader(leader_in),
       listens_since(leader.since),
       nodes(leader.loop),
-      pace(leader.settings.recovery_rate,
+      pace(leader.config().get(setting::kRecoveryRate) * kMegabyte,
            leader.settings.joins_per_node,
            leader.cluster->copy_budget) {
     for (const NodeRow& row : leader.node_rows()) {
@@ -98,7 +98,8 @@ wire::NodeState Chunkds::state_of(NodeId id) const {
     const Nanos heard = std::max(node->last_beat, listens_since);
     const Nanos silent = leader.loop.now() - heard;
     if (node->goodbye && silent < leader.settings.maintenance) return wire::NodeState::maintenance;
-    if (!node->goodbye && silent < leader.settings.node_timeout) return wire::NodeState::suspect;
+    if (!node->goodbye && silent < leader.config().duration(setting::kNodeTimeout))
+        return wire::NodeState::suspect;
     return wire::NodeState::offline;
 }
 
@@ -153,7 +154,8 @@ std::vector<Candidate> Chunkds::candidates() const {
         // Whether it died or was stopped: a restart is waited for, not the end of a long
         // maintenance.
         const Nanos heard = std::max(node.last_beat, listens_since);
-        const bool restarts = !node.is_usable(now) && now - heard < leader.settings.node_timeout;
+        const bool restarts =
+            !node.is_usable(now) && now - heard < leader.config().duration(setting::kNodeTimeout);
         const bool is_shunned = node.slow || complaints.is_unreachable(row.id);
         result.push_back({row.id,
                           row.zone,

@@ -223,7 +223,7 @@ void Cluster::start_metad(Process& process) {
     config.port = static_cast<uint16_t>(kMetadPort + process.id);
     config.data_dir = "/data";
     config.history_file = process.history_file;
-    config.raft_log_max_size = uint64_t{1} << 20;
+    config.settings.set(setting::kRaftLogMaxSize, uint64_t{1} << 20);
     config.coded_min_bytes = 1;
     if (shape_.cold_metadata) {
         config.database_cache_size = 16 << 10;

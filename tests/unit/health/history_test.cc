@@ -100,12 +100,13 @@ TEST_CASE("history: the time of the last scrub survives a restart") {
     };
     CHECK(scrubbed_at().empty());
     site.restart_chunkd(0, [](chunkd::ChunkdConfig& config) {
-        config.scrub_rate_mbps = 10;
+        config.settings.set(setting::kScrubRate, 10);
         config.scrub_pause = kMinute;
     });
     const std::string first = scrubbed_at();
     CHECK(!first.empty());
-    site.restart_chunkd(0, [](chunkd::ChunkdConfig& config) { config.scrub_rate_mbps = 0; });
+    site.restart_chunkd(
+        0, [](chunkd::ChunkdConfig& config) { config.settings.set(setting::kScrubRate, 0); });
     CHECK(scrubbed_at() == first);
 }
 

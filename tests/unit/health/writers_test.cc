@@ -256,7 +256,7 @@ TEST_CASE_FIXTURE(WriterSite, "writers: a dormant writer's file is incomplete un
 TEST_CASE_FIXTURE(WriterSite, "writers: a file whose lease ends without a fence is incomplete") {
     const InodeId ino = publish_without_data();
     CHECK_FALSE(reports("FILES_INCOMPLETE"));
-    forget_lease(first_session()["session"].number(), ino);
+    forget_lease(first_session()["id"].number(), ino);
     run_for(2 * kBeat);
     CHECK(reports("/job/result"));
 }
@@ -269,7 +269,7 @@ TEST_CASE_FIXTURE(WriterSite, "writers: the scan for incomplete files takes 1% o
     // Each of the five pages before that file now takes about 8 ms.
     servers().metad(0).step_cost = 3 * kMillisecond / 4;
     SUBCASE("in a pass") {
-        forget_lease(first_session()["session"].number(), ino);
+        forget_lease(first_session()["id"].number(), ino);
         run_for(3 * kSecond);
         CHECK_FALSE(reports("/job/result"));
         run_for(5 * kSecond);

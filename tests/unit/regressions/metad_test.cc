@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // A metad with a failing disk, or with a Raft group that refuses its proposals.
 #include "common/base/log.h"
+#include "common/base/release.h"
 #include "common/env/ballasted_files.h"
+#include "common/wire/gateway_session.h"
+#include "metad/namespace/records/cluster.h"
 #include "metad/service/metad_service.h"
 #include "tests/support/world/sim_disk.h"
 #include "tests/support/world/sim_sqlite_vfs.h"
@@ -149,7 +152,11 @@ TEST_CASE("the end of a session is retried later if its proposal is refused at o
     FakeLoop loop;
     Machine machine(host.options);
     machine.boot();
-    const SessionId silent{machine.session()};
+    REQUIRE(machine.command(record::Format{kOldestFormat}.save()).errc == 0);
+    wire::ApplyOpenSessionT gateway;  // the session of a mount would become dormant instead
+    gateway.mount = wire::kGatewayClient;
+    gateway.client_id_low = 1;
+    const SessionId silent{machine.command(gateway).session};
     RefusingConsensus consensus(loop, machine);
     MetadService service(loop, consensus, *machine.sm, ServiceSettings{}, Prng(1));
     service.set_peers([](const std::function<void(RpcPeer&)>&) {});
@@ -160,6 +167,28 @@ TEST_CASE("the end of a session is retried later if its proposal is refused at o
     consensus.refuses = false;
     loop.run_for(kSessionTimeout);
     CHECK_FALSE(machine.sm->session(silent).has_value());
+}
+
+TEST_CASE("a refused raise of the format is retried, and nothing is served until then") {
+    DatabaseDisk host;
+    FakeLoop loop;
+    Machine machine(host.options);
+    machine.boot();
+    RefusingConsensus consensus(loop, machine);
+    MetadService service(loop, consensus, *machine.sm, ServiceSettings{}, Prng(1));
+    consensus.lead(true);
+    loop.run_for(5 * kBeat);
+    CHECK_FALSE(service.leading());
+    consensus.lead(false);
+    consensus.refuses = false;
+    loop.run_for(5 * kBeat);
+    CHECK(machine.sm->format().number == 0);
+    consensus.refuses = true;
+    consensus.lead(true);
+    consensus.refuses = false;
+    loop.run_for(2 * kBeat);
+    CHECK(machine.sm->format().number == kOldestFormat);
+    CHECK(service.leading());
 }
 
 }  // namespace

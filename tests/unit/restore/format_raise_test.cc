@@ -3,7 +3,7 @@
 #include "metad/namespace/records/upkeep.h"
 #include "metad/replica.h"
 #include "tests/support/world/simulated_release.h"
-#include "tests/unit/restore/restored_cluster.h"
+#include "tests/unit/restore/site_pair.h"
 
 // Replaces common/base/own_release.cc.
 const lumeofs::Release& lumeofs::own_release() { return sim::simulated_release(); }
@@ -105,7 +105,7 @@ TEST_CASE("format raise: it does not let the trash follow a clock that is ahead"
     RestoredCluster site;
     site.put("old", pattern(1, 90'000));
     const Nanos before = site.state().last_now_ns();
-    site.cluster.servers().metad(0).skew.offset += 30 * kDay;
+    site.cluster.servers().metad(0).skew.wall_offset += 30 * kDay;
     sim::install_current_release(site.cluster.servers());
     REQUIRE(site.cluster.eventually([&] { return site.state().last_now_ns() > before + kDay; }));
     const auto trash = metad::record::TrashTime::load(site.state().records());
@@ -125,7 +125,6 @@ TEST_CASE("format raise: a chunkd waits while a leader serves in an old format")
     REQUIRE(site.state().format().number == 3);
     sim::Cluster& servers = site.cluster.servers();
     CHECK(servers.violation() == "");
-    CHECK(servers.chunkd(0).chunkd->store() == nullptr);
     const auto online = [&] {
         return site.order({"GET", "/cluster/status"})["chunkds"]["online"].number();
     };
@@ -136,6 +135,17 @@ TEST_CASE("format raise: a chunkd waits while a leader serves in an old format")
         [&] { return site.state().format().number == kOldestFormat && online() == 3; }));
     CHECK(servers.chunkd(0).starts == starts);
     check_served_after_raise(site);
+}
+
+TEST_CASE("format raise: a merge is refused while a site of a mirror is in an old format") {
+    const sim::OldRelease release(3);
+    SitePair sites;
+    sites.split();
+    sim::simulated_release() = sim::current_release();
+    const auto say = [](const std::string&) { return true; };
+    const Status refused = mirror::reunite(sites.line, mirror::Reunion::apply, say);
+    CHECK(refused.code() == Errc::config);
+    CHECK(refused.text().starts_with("the cluster has format 3"));
 }
 
 }  // namespace lumeofs::client_test

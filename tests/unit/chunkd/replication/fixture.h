@@ -378,7 +378,7 @@ struct Cluster {
         config.address = "c" + std::to_string(id);
         config.data_dirs = data_dirs;
         config.masters = {"metad:9100"};
-        config.reserve_percent = 0;
+        config.settings.set(setting::kReservePercent, 0);
         config.wal_max_size = 64 << 20;
         config.wal_segment_size = 5 << 20;
         config.home_file_size = 8 << 20;
@@ -387,7 +387,7 @@ struct Cluster {
         config.reserve_min_bytes = 1 << 20;
         config.max_concurrent_writes = max_concurrent_writes;
         config.link_silence = link_silence;
-        config.scrub_rate_mbps = scrub_rate_mbps;
+        config.settings.set(setting::kScrubRate, scrub_rate_mbps);
         config.scrub_pause = 0;
         chunkd::ChunkdEnv env{loop, *disks[id], transport, ++starts * 1000 + id, {}};
         servers[id] = std::make_unique<chunkd::ChunkdServer>(env, config);

@@ -6,7 +6,7 @@
 using namespace lumeofs;
 using namespace lumeofs::replication_test;
 
-TEST_CASE("holdings are told by ids at a start, then by one sum, and by ids where metad differs") {
+TEST_CASE("holdings are told by ids at a start, then by a digest, and by ids where metad differs") {
     Cluster c;
     for (uint64_t chunk = 1; chunk <= 5; ++chunk) {
         c.metad.chunk(chunk, {11, 12, 13});
@@ -21,8 +21,9 @@ TEST_CASE("holdings are told by ids at a start, then by one sum, and by ids wher
     c.run_for(10 * kSecond);
     CHECK(c.metad.reported[11] == std::vector<uint64_t>{1, 2, 3, 4, 5});
     CHECK(c.metad.sums.empty());
-    wire::Holdings all;
-    for (uint64_t chunk = 1; chunk <= 5; ++chunk) all.add(ChunkId{chunk});
+    wire::RangeDigest range;
+    for (uint64_t chunk = 1; chunk <= 5; ++chunk) range.add(ChunkId{chunk});
+    const wire::Holdings all{static_cast<uint32_t>(range.count), range.sum};
 
     c.metad.reported.clear();
     c.run_for(3610 * kSecond);

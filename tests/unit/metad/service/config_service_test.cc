@@ -273,7 +273,7 @@ TEST_CASE("nobody is told that there is no room while a dead member may have som
     }
     t.report({t.primary}, Errc::nospc);
     CHECK(t.told == Errc::busy);  // it asks again
-    t.loop.run_for(t.leader->settings.node_timeout);
+    t.loop.run_for(t.leader->config().duration(setting::kNodeTimeout));
     t.report({t.primary}, Errc::nospc);
     CHECK(t.told == Errc::ok);
 }

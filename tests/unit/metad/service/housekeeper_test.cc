@@ -30,7 +30,7 @@ struct KeptHouse : LeaderFixture {
     void lose(uint64_t id) {
         LiveNode& node = leader->chunkds.nodes.at(NodeId{id});
         node.lease_until = loop.now();
-        node.last_beat = loop.now() - leader->settings.node_timeout;
+        node.last_beat = loop.now() - leader->config().duration(setting::kNodeTimeout);
     }
     // Beats of the leader; joiners are filled at once.
     void beats(int count) {
@@ -114,7 +114,7 @@ TEST_CASE("the small chunks of a dead node are repaired in batches, within one b
     t.register_node(14);
     t.revive(14);
     for (int i = 0; i < 600; ++i) t.chunk({11, 12, 13});
-    t.loop.run_for(2 * t.leader->settings.node_timeout);
+    t.loop.run_for(2 * t.leader->config().duration(setting::kNodeTimeout));
     t.lose(13);
     t.housekeeper.tick();
     for (int i = 0; i < 8; ++i) {
@@ -136,7 +136,7 @@ TEST_CASE("one command removes a dead member and names its replacement") {
     t.register_node(14);
     t.revive(14);
     const std::vector chunks{t.chunk({11, 12, 13}), t.chunk({13, 11, 12})};
-    t.loop.run_for(2 * t.leader->settings.node_timeout);
+    t.loop.run_for(2 * t.leader->config().duration(setting::kNodeTimeout));
     t.lose(13);
     const auto before = t.consensus.proposed;
     t.joined();
@@ -177,7 +177,7 @@ TEST_CASE("every chunkd that dies for good is replaced, not only the first") {
     const ChunkId a = t.chunk({11, 12, 13});
     t.fs.nodes = {12, 13, 14};
     const ChunkId b = t.chunk({12, 13, 14});
-    t.loop.run_for(2 * t.leader->settings.node_timeout);
+    t.loop.run_for(2 * t.leader->config().duration(setting::kNodeTimeout));
     t.lose(11);
     t.beats(10);
     CHECK(!t.has(a, 11));
@@ -194,7 +194,7 @@ TEST_CASE("a chunkd that was stopped cleanly keeps its chunks for ten minutes") 
     t.register_node(14);
     t.revive(14);
     const ChunkId chunk = t.chunk({11, 12, 13});
-    t.loop.run_for(2 * t.leader->settings.node_timeout);
+    t.loop.run_for(2 * t.leader->config().duration(setting::kNodeTimeout));
     t.lose(13);
     t.leader->chunkds.nodes.at(NodeId{13}).last_beat = t.loop.now();
     t.leader->chunkds.nodes.at(NodeId{13}).goodbye = true;
@@ -239,7 +239,7 @@ TEST_CASE(
     const ChunkId two = t.chunk({11, 12});  // 13 was taken out
     const ChunkId three = t.chunk({11, 12, 13});
     t.leader->chunkds.nodes.at(NodeId{11}).lost = {two.value, three.value};
-    t.loop.run_for(2 * t.leader->settings.node_timeout);
+    t.loop.run_for(2 * t.leader->config().duration(setting::kNodeTimeout));
     t.lose(12);
     std::set<uint64_t> joiners;
     for (int i = 0; i < 20; ++i) {
@@ -266,7 +266,7 @@ TEST_CASE("a chunk whose only member is dead begins elsewhere, if nothing was pr
     commit.written.emplace_back(
         committed.value, t.fs.sm->chunk(committed)->epoch.value, wire::WriteName(1, 11, 1));
     REQUIRE(t.fs.mutate(commit).errc == 0);
-    t.loop.run_for(2 * t.leader->settings.node_timeout);
+    t.loop.run_for(2 * t.leader->config().duration(setting::kNodeTimeout));
     for (uint64_t id : {11, 12}) {
         t.leader->chunkds.nodes.at(NodeId{id}).last_beat = t.loop.now();
         t.kill(id);
@@ -316,7 +316,7 @@ TEST_CASE("a dead node's chunks are copied, however many lost ones are sought me
     for (int i = 0; i < 1000; ++i) {
         t.leader->chunkds.nodes.at(NodeId{11}).lost.push_back(t.chunk({11, 12}).value);
     }
-    t.loop.run_for(2 * t.leader->settings.node_timeout);
+    t.loop.run_for(2 * t.leader->config().duration(setting::kNodeTimeout));
     t.lose(12);
     for (int i = 0; i < 10; ++i) {
         t.loop.run_for(kSecond);

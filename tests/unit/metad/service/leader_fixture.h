@@ -45,9 +45,12 @@ private:
 // room; its sessions are attached.
 struct LeaderFixture {
     LeaderFixture() : consensus(loop, fs) {
+        fs.clock = loop.wall_now();  // a step of the time would add proposals
         REQUIRE(fs.command(record::Format{kOldestFormat}.save()).errc == 0);
         for (uint64_t id : fs.nodes) register_node(id);
-        leader = std::make_shared<Leader>(loop, consensus, *fs.sm, ServiceSettings{}, Prng(1));
+        ServiceSettings settings;
+        settings.file.set(setting::kRecoveryRate, 0);
+        leader = std::make_shared<Leader>(loop, consensus, *fs.sm, settings, Prng(1));
         for (uint64_t id : fs.nodes) revive(id);
         for (auto& [id, session] : leader->clients.sessions)
             session.attached = session.known = true;

@@ -30,7 +30,6 @@ TEST_CASE("a file system counts once for all data directories of its host") {
 }
 
 TEST_CASE_FIXTURE(LeaderFixture, "host identity: df counts a shared disk once") {
-    fs.clock = loop.wall_now();  // a step of the time would add proposals
     BootReports reports(*leader);
     wire::ApplyNodeT op;
     for (const uint64_t id : fs.nodes) {
