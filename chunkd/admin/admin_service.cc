@@ -95,7 +95,7 @@ void status(Here& here, const ApiRequest&, const ApiDone& done) {
     const store::StoreStats totals = store.stats();
     done(
         {200,
-         process_json(here.name, here.loop, here.http)
+         process_json(here.name, here.loop, *here.transport, here.http)
              .merge({{"role", "chunkd"},
                      {"is_open", here.is_open},
                      {"key_generation", here.keys ? Json(here.keys->current().generation) : Json()},
@@ -434,6 +434,7 @@ AdminService::AdminService(Loop& loop, Transport& transport, Here here)
               LFS_LOG(info, "ORDER: {} from {}: {}", what, who, result);
           };
       }) {
+    here_.transport = &transport;
     // For its lumeofs-http: only a metad knows the tokens of visitors.
     router_.add("POST /login/check token address",
                 Right::admin,

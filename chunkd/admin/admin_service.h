@@ -30,6 +30,7 @@ struct Here {
     std::function<Json()> settings = [] { return Json(); };
     const auth::Keyring* keys = nullptr;  // null: authentication is disabled
     std::shared_ptr<const EncryptionGate> encryption = {};
+    const Transport* transport = nullptr;  // set by AdminService
     // Null until it has registered, and when it stops.
     replication::Driver* driver = nullptr;
     Upkeep* upkeep = nullptr;

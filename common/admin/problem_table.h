@@ -312,6 +312,15 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "Two chunk servers cannot reach each other, although both reach the leader.",
      "Chunks stored on both continue without one of the two replicas.",
      "`lumeofs doctor` tests all links. Check firewalls and routes."},
+    {"MTU_BLACK_HOLE",
+     Severity::warning,
+     Concern::advice,
+     "The network silently drops full-size packets between a host and a server, in one direction "
+     "or both, while small packets pass.",
+     "Their connections use packets of about 1 KiB, which cost throughput and processor time.",
+     "Give both hosts, and the switches and tunnels between them, the same MTU; see "
+     "docs/NETWORK.md. The connections return to full-size packets by themselves, and the problem "
+     "ends within about a minute."},
     {"ZONE_SHORT",
      Severity::warning,
      Concern::advice,
@@ -629,7 +638,7 @@ inline constexpr ProblemKind kDoctorProblemKinds[] = {
      Concern::advice,
      "The virtual address is not on the leader's host.",
      "If no host has it, clients that know only this address cannot connect.",
-     "Check that keepalived is running on each metadata server. See docs/VIP.md."},
+     "Check that keepalived is running on each metadata server. See docs/NETWORK.md."},
 };
 static_assert(
     std::none_of(std::begin(kProblemKinds), std::end(kProblemKinds), [](const auto& kind) {

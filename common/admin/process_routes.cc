@@ -80,7 +80,11 @@ void restart(Loop& loop, const ApiRequest& request, const ApiDone& done) {
 
 }  // namespace
 
-Json process_json(const std::string& name, const Loop& loop, const HttpCompanion* http) {
+Json process_json(const std::string& name,
+                  const Loop& loop,
+                  const Transport& transport,
+                  const HttpCompanion* http) {
+    const std::vector<std::string> black_holes = transport.black_holes();
     const Nanos expiry = http ? http->certificate_expiry() : 0;
     return running_json(name).merge(
         {{"clock_ms", loop.wall_now() / kMillisecond},
@@ -88,6 +92,7 @@ Json process_json(const std::string& name, const Loop& loop, const HttpCompanion
          {"boot_id", start_id() == 0 ? Json() : Json::unless_empty(kernel_boot_id())},
          {"debug_log", log_enabled(LogLevel::debug)},
          {"certificate_expiry_seconds", expiry == 0 ? Json() : Json(expiry / kSecond)},
+         {"black_holes", std::vector<Json>(black_holes.begin(), black_holes.end())},
          {"http_address", Json::unless_empty(http ? http->address() : "")},
          {"http_trouble", Json::unless_empty(http ? http->trouble() : "")}});
 }

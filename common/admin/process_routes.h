@@ -9,7 +9,10 @@
 namespace lumeofs {
 
 // The fields of GET /status that metads and chunkds share. `http` may be null.
-Json process_json(const std::string& name, const Loop& loop, const HttpCompanion* http);
+Json process_json(const std::string& name,
+                  const Loop& loop,
+                  const Transport& transport,
+                  const HttpCompanion* http);
 // `loop` and `transport` outlive the daemon.
 void add_process_routes(Router& router, const std::string& name, Loop& loop, Transport& transport);
 

@@ -15,6 +15,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "common/base/bytes.h"
 #include "common/base/ids.h"
@@ -28,9 +29,14 @@ enum class Role : uint8_t { metad = 1, chunkd = 2, client = 3, admin = 4, metric
 inline constexpr Role kRoles[] = {
     Role::metad, Role::chunkd, Role::client, Role::admin, Role::metrics, Role::join};
 
-// The newest and the oldest protocol that this program speaks.
-inline constexpr uint16_t kProtocolRevision = 1;
+// The newest and the oldest protocol that this program speaks. All releases up to 0.4.0 speak
+// revision 1; only 0.4.0 is accepted, and is known by kPadding.
+inline constexpr uint16_t kProtocolRevision = 2;
 inline constexpr uint16_t kOldestRevision = 1;
+
+// Of Hello::features.
+inline constexpr uint64_t kPadding = 1;    // common/rpc/padding.h
+inline constexpr uint64_t kBlackHole = 2;  // the caller has confirmed one: common/rpc/path_mtu.h
 
 // Under which secret a caller comes (common/auth/derive.h).
 struct Login {
@@ -53,7 +59,7 @@ struct Hello {
     Incarnation incarnation;       // chunkd: of this start, 0 if not yet known
     uint64_t cluster_id_high = 0;  // 128-bit cluster id; 0,0 = "tell me yours"
     uint64_t cluster_id_low = 0;
-    uint64_t features = 0;  // a bit for each thing that both must know to use it
+    uint64_t features = 0;  // unknown bits are ignored
     Login login;            // a transport sets the own one, and has verified the peer's
 };
 
@@ -92,6 +98,8 @@ public:
     // stand still), also of those that are not complete. Always 0 where it is not known.
     virtual uint64_t received() const { return 0; }
     virtual uint64_t taken() const { return 0; }
+    // The most bytes that one packet carries; 0 where it is not known.
+    virtual size_t segment_bytes() const { return 0; }
     // From true to false nothing is read, so that who sends must wait. A frame may still come.
     virtual void pause(bool /*paused*/) {}
     virtual void close() = 0;  // on_closed follows, never from inside this call
@@ -132,6 +140,10 @@ public:
     // From true to false the frames that links are given wait, and leave together then: several
     // answers to one peer cost one system call and wake it once. Only within one task.
     virtual void hold_sends(bool /*hold*/) {}
+    // A connect() to this address has exchanged its hellos, and waits for the padding.
+    virtual bool awaits_padding(const std::string& /*address*/) const { return false; }
+    // The hosts whose full-size packets to or from this one get lost, as they have reported lately.
+    virtual std::vector<std::string> black_holes() const { return {}; }
     // Null, unless it has keys (common/rpc/tunnel.h).
     virtual Tunnels* tunnels() { return nullptr; }
 };

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/auth/proof.h"
+#include "common/rpc/padding.h"
 
 namespace lumeofs {
 namespace {
@@ -42,11 +43,8 @@ Status feed(Speaker& speaker, View bytes, std::vector<Frame>* frames) {
     return ok_status();
 }
 
-Conversation::Conversation(const Hello& own, std::optional<auth::Pass> pass, Task on_padding)
-    : own_(with_login(own, pass)),
-      pass_(std::move(pass)),
-      on_padding_(std::move(on_padding)),
-      heard_(kFirstBytes) {
+Conversation::Conversation(const Hello& own, std::optional<auth::Pass> pass)
+    : own_(with_login(own, pass)), pass_(std::move(pass)), heard_(kFirstBytes) {
     const HelloBytes hello = pass_ ? auth::proven_hello(own_, pass_->secret) : encode_hello(own_);
     answer_.assign(hello.begin(), hello.end());
     if (!pass_) return;
@@ -112,7 +110,7 @@ Status Conversation::hear_caller(View hello) {
     peer_ = message.hello;
     const std::shared_ptr<auth::Keys> keys = listening_->keys;
     if (const Status fits = check_hello(own_, peer_); !fits.is_ok()) {
-        answer(fits);
+        answer(fits, fits.text());
     } else if (!peer_.login.is_set()) {
         const bool may = !keys || keys->is_optional();
         answer(may ? check_caller() : Status(Errc::acces, describe(peer_) + " has no key"));
@@ -214,21 +212,15 @@ Status Conversation::hear_sealed_hello(std::vector<Frame>* frames) {
     return reader_->filled(rest.size(), frames);
 }
 
-// Other frames stay in `frames`, and open the connection too: without keys, an older relay repeats
-// its asker's features, but sends no padding.
 Status Conversation::hear_padding(size_t count, std::vector<Frame>* frames) {
     padding_count_ += count;
-    if (frames->empty() && padding_count_ <= 2 * kPaddingBytes) {
-        if (tls_) heard_.resize(kPaddingBytes + kFirstBytes);
-        return ok_status();
-    }
+    if (frames->empty() && padding_count_ <= 2 * kMaxPaddingBytes) return ok_status();
+    if (frames->empty() || frames->front().method != kPaddingMethod)
+        return Status(Errc::protocol, describe(peer_) + " sent no padding");
     // A revocation of the caller's key since the hello has found no link to close.
-    if (listening_) LFS_TRY(check_caller());
-    if (!frames->empty() && frames->front().method == kPaddingMethod) {
-        frames->erase(frames->begin());
-        if (listening_) push_padding();
-    }
-    if (tls_) heard_ = Bytes(kFirstBytes);
+    LFS_TRY(check_caller());
+    frames->erase(frames->begin());
+    writer_.push(padding_frame(segment_bytes_));
     open();
     return ok_status();
 }
@@ -252,19 +244,8 @@ void Conversation::answer(const Status& verdict, std::string_view hint) {
 
 void Conversation::begin_frames() {
     reader_.emplace();
-    writer_.speak(*common_revision(own_, peer_));  // checked with the hello
-    if ((own_.features & peer_.features & kPadding) == 0) return open();
+    if (!listening_ || (peer_.features & kPadding) == 0) return open();
     stage_ = Stage::padding;
-    if (listening_) return;
-    push_padding();
-    if (on_padding_) on_padding_();
-}
-
-void Conversation::push_padding() {
-    Frame frame;
-    frame.method = kPaddingMethod;
-    frame.body.resize(kPaddingBytes);
-    writer_.push(std::move(frame));
 }
 
 void Conversation::open() {

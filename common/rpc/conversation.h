@@ -4,13 +4,13 @@
 //   in clear    dialler: hello                          listener: hello, perhaps a refusal
 //   with keys   dialler: hello with proof, ClientHello  listener: proof, Keys::admit; ServerHello …
 //               dialler: Finished                       listener: admit, check; its hello, sealed
-//   kPadding    dialler: a frame of kPaddingBytes       listener: admit, check; the same frame
+//   kPadding    dialler: a frame of padding             listener: admit, check; its own padding
 //
 //   I24  With keys a frame is accepted only from a holder of the secret, as he has sent it, once,
 //        and in its order. peer() is the hello that he has sent.
 //
-// If both hellos have the feature kPadding, neither side opens before it has the other's padding.
-// A path that loses full-size packets thus fails the handshake, not some later request.
+// A dialler opens after the hellos, and its owner sends the padding (padding.h). A listener opens
+// when that has come, if the dialler's hello announces it.
 //
 // A listener takes memory for TLS only after the proof. Before that it refuses in clear, which
 // anybody can forge: the dialler makes Errc::acces of it, whatever it says. The exception is
@@ -25,16 +25,9 @@
 
 #include "common/auth/keys.h"
 #include "common/auth/tls_channel.h"
-#include "common/env/loop.h"
 #include "common/rpc/speaker.h"
 
 namespace lumeofs {
-
-inline constexpr uint64_t kPadding = 1;            // of Hello::features
-inline constexpr size_t kPaddingBytes = 9216;      // fills a jumbo frame
-inline constexpr uint16_t kPaddingMethod = 1'003;  // after those of watched_link.h
-// From the hellos on, whatever the deadline for those was.
-inline constexpr Nanos kPaddingTime = 1500 * kMillisecond;
 
 class Conversation final : public Speaker {
 public:
@@ -45,14 +38,15 @@ public:
         std::function<Status(const Hello&)> check;            // both may be empty
         std::function<bool(uint64_t proof)> begin_handshake;  // as Doorway's
     };
-    // Dials; in clear without a pass. `on_padding`: the hellos are through, and the padding leaves.
-    Conversation(const Hello& own, std::optional<auth::Pass> pass, Task on_padding = {});
+    // Dials; in clear without a pass.
+    Conversation(const Hello& own, std::optional<auth::Pass> pass);
     explicit Conversation(Listening listening);
 
     size_t places(MutableView (&out)[2]) override;
     Status filled(size_t count, std::vector<Frame>* frames) override;
     bool is_open() const override { return stage_ == Stage::open; }
     bool awaits_padding() const { return stage_ == Stage::padding; }
+    void set_segment_bytes(size_t bytes) { segment_bytes_ = bytes; }  // for the padding
     const Hello& peer() const override { return peer_; }
     Role own_role() const { return own_.role; }
     void push(Frame frame) override { writer_.push(std::move(frame)); }
@@ -73,7 +67,6 @@ private:
     Status check_caller();
     void answer(const Status& verdict, std::string_view hint = {});
     void begin_frames();
-    void push_padding();
     Status hear_padding(size_t count, std::vector<Frame>* frames);
     void open();
     Status hear_sealed_hello(std::vector<Frame>* frames);
@@ -81,7 +74,6 @@ private:
 
     const Hello own_;
     const std::optional<auth::Pass> pass_;
-    const Task on_padding_;
     std::optional<Listening> listening_;
     Stage stage_ = Stage::first_bytes;
     Hello peer_;
@@ -91,6 +83,7 @@ private:
     Bytes sealed_hello_;  // with room for a record behind it
     size_t sealed_hello_count_ = 0;
     size_t padding_count_ = 0;
+    size_t segment_bytes_ = 0;
     Bytes said_;    // a hello, or sealed bytes; it stays in place until all of it is sent
     View unsent_;   // of it
     Bytes answer_;  // a hello, until it is the next to be said

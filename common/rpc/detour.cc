@@ -112,11 +112,7 @@ void DetourTransport::search(const Target& target, Nanos patience, Nanos deadlin
     one->deadline = deadline;
     one->found = std::move(found);
     const auto alive = lifetime_.watch();
-    loop_.after(patience, [this, one, alive] {
-        if (alive.expired() || !one->found) return;
-        one->thirds = thirds_for(one->target.address);
-        ask_thirds(one);
-    });
+    widen(one, patience);
     wires_->connect(target.address,
                     target.hello,
                     deadline,
@@ -131,6 +127,17 @@ void DetourTransport::search(const Target& target, Nanos patience, Nanos deadlin
                         one->failed = link.status();
                         one->maybe_failed();
                     });
+}
+
+// A peer that has answered the hello is reached. If its link is slow, thirds would add to the load.
+void DetourTransport::widen(const std::shared_ptr<Search>& one, Nanos patience) {
+    loop_.after(patience, lifetime_.guard([this, one] {
+        if (!one->found) return;
+        const std::string& address = one->target.address;
+        if (one->straight && wires_->awaits_padding(address)) return widen(one, kStraightPatience);
+        one->thirds = thirds_for(address);
+        ask_thirds(one);
+    }));
 }
 
 // Those of the same kind first: they know each other. We need not have met them.

@@ -55,6 +55,7 @@ public:
         std::function<Status(const Hello&)> check,
         std::function<void(std::shared_ptr<Link>)> on_link) override;
     void hold_sends(bool hold) override { wires_->hold_sends(hold); }
+    std::vector<std::string> black_holes() const override { return wires_->black_holes(); }
 
     size_t passed_on() const { return pipes_.count(); }  // connections of others, through here
 
@@ -70,6 +71,7 @@ private:
 
     WatchedLinkPtr dialled(const Target& target, std::shared_ptr<Link> link);
     void search(const Target& target, Nanos patience, Nanos deadline, Found found);
+    void widen(const std::shared_ptr<Search>& search, Nanos patience);
     void ask_thirds(const std::shared_ptr<Search>& search);
     void ask_third(const std::shared_ptr<Search>& search, const std::string& third);
     void third_answered(const std::shared_ptr<Link>& pipe,

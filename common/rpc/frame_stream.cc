@@ -161,7 +161,7 @@ void FrameWriter::refill() {
            staged_ + kFrameHeaderBytes <= kStreamBufferBytes) {
         Frame frame = std::move(queue_.front());
         queue_.pop_front();
-        const FrameHeaderBytes header = encode_frame_header(frame, revision_);
+        const FrameHeaderBytes header = encode_frame_header(frame);
         add(std::move(frame), header);
     }
 }

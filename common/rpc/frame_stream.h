@@ -58,7 +58,6 @@ public:
     void push(Frame frame);
     bool empty() const { return queue_.empty() && pieces_.empty(); }
     uint64_t bytes() const { return bytes_; }  // not yet sent
-    void speak(uint16_t revision) { revision_ = revision; }
     // The next bytes to send; they stay where they are until sent() has covered them.
     size_t gather(View (&out)[kMaxPieces]);
     void sent(size_t count);
@@ -78,7 +77,6 @@ private:
     std::unique_ptr<uint8_t[]> staging_;
     size_t staged_ = 0;
     uint64_t bytes_ = 0;
-    uint16_t revision_ = kProtocolRevision;
 };
 
 }  // namespace lumeofs

@@ -87,6 +87,9 @@ public:
     void hold_sends(bool hold) override {
         if (group_ == 0) lanes_.transport_.hold_sends(hold);
     }
+    std::vector<std::string> black_holes() const override {
+        return lanes_.transport_.black_holes();
+    }
 
 private:
     Lanes& lanes_;

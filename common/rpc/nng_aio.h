@@ -35,7 +35,6 @@
 #include "common/rpc/doorway.h"
 
 struct nng_aio;
-struct nng_iov;
 struct nng_stream;
 
 namespace lumeofs {
@@ -69,7 +68,6 @@ public:
     bool held = false;
     std::vector<std::function<void()>> after_hold;
 
-    bool loop_reads = true;                       // see nng_descriptor.h
     Doorway doorway;                              // on the loop
     std::map<std::string, std::string> refusals;  // by address, as they were last logged
 
@@ -117,25 +115,6 @@ private:
     std::shared_ptr<void> owner_;
     bool busy_ = false;
     TimerId deadline_ = 0;  // on the loop
-};
-
-// A send that is over when the call returns. An operation with a callback is completed by a task
-// thread of NNG even if the socket took the bytes at once: two switches of threads for each frame.
-// This one has no callback; what the socket does not take at once is cancelled before a byte of it
-// has left (tcp_dowrite completes an operation with its first successful sendmsg).
-class NngTrySend {
-public:
-    NngTrySend();
-    ~NngTrySend();
-    NngTrySend(const NngTrySend&) = delete;
-    NngTrySend& operator=(const NngTrySend&) = delete;
-
-    // Bytes taken. 0: the socket is full or broken; an NngAio will tell.
-    // Requires: no other send is under way on the stream. Close the stream before this goes.
-    size_t send(nng_stream* stream, const nng_iov* parts, size_t count);
-
-private:
-    nng_aio* aio_ = nullptr;
 };
 
 }  // namespace lumeofs

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <linux/sockios.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <nng/nng.h>
 #include <sys/eventfd.h>
 #include <sys/ioctl.h>
@@ -106,6 +107,13 @@ size_t NngDescriptor::send(const View* pieces, size_t count) {
     const msghdr message = message_of(pieces, count, parts);
     const ssize_t sent = sendmsg(fd_, &message, MSG_DONTWAIT | MSG_NOSIGNAL);
     return sent > 0 ? static_cast<size_t>(sent) : 0;
+}
+
+size_t NngDescriptor::segment_bytes() const {
+    int bytes = 0;
+    socklen_t size = sizeof bytes;
+    const bool known = getsockopt(fd_, IPPROTO_TCP, TCP_MAXSEG, &bytes, &size) == 0;
+    return known ? static_cast<size_t>(bytes) : 0;
 }
 
 size_t NngDescriptor::available() const {

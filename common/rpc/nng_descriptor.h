@@ -16,8 +16,7 @@ struct nng_stream;
 
 namespace lumeofs {
 
-// A copy of its own, closed by the owner; -1 if none was found (not TCP, no /proc): then
-// NNG's operations are used.
+// A copy of its own, closed by the owner.
 class NngDescriptor {
 public:
     NngDescriptor() = default;
@@ -25,7 +24,7 @@ public:
     NngDescriptor(const NngDescriptor&) = delete;
     NngDescriptor& operator=(const NngDescriptor&) = delete;
 
-    bool open(nng_stream* stream);
+    bool open(nng_stream* stream);  // false: the process has no descriptor left, or none was found
     void adopt(int socket) { fd_ = socket; }  // one that NNG does not know
     void close();
     int fd() const { return fd_; }
@@ -36,12 +35,13 @@ public:
 
     // Bytes received; 0 = there are none now; else one of the above.
     ssize_t receive(const MutableView* places, size_t count);
-    // Bytes taken; 0 = the socket is full or broken: an operation of NNG will tell.
+    // Bytes taken; 0 = the socket is full or broken.
     size_t send(const View* pieces, size_t count);
     // Bytes that were taken here, and not yet by the other side's machine; UINT64_MAX
     // if that is not known.
     uint64_t unacknowledged() const;
-    size_t available() const;  // bytes that receive() would find
+    size_t segment_bytes() const;  // of TCP; 0 if that is not known
+    size_t available() const;      // bytes that receive() would find
 
 private:
     int fd_ = -1;

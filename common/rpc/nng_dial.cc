@@ -110,7 +110,7 @@ void NngDial::ended(size_t index, int rv, NngStreamPtr stream) {
     if (is_over_) return;
     if (rv == 0) {
         shut();
-        return NngConnection::start(hub_, std::move(stream), std::move(handshake_));
+        return start_nng_link(hub_, std::move(stream), std::move(handshake_));
     }
     if (std::string mapped = nng_mapped_fallback(rv, addresses_[index]); !mapped.empty()) {
         addresses_[index] = std::move(mapped);

@@ -5,20 +5,19 @@
 
 #include <utility>
 
-#include "common/base/log.h"
 #include "common/base/words.h"
 #include "common/rpc/conversation.h"
 #include "common/rpc/nng_address.h"
 #include "common/rpc/nng_dial.h"
+#include "common/rpc/padding.h"
+#include "common/rpc/path_mtu.h"
+#include "common/rpc/plain_link.h"
 #include "common/rpc/resolver.h"
-#include "common/rpc/socket_link.h"
 
 namespace lumeofs {
 namespace {
 
 constexpr Nanos kAcceptPause = 100 * kMillisecond;  // after a failed accept (no descriptors left)
-constexpr Nanos kPaddingPatience = 300 * kMillisecond;  // TCP repeats a lost packet sooner
-constexpr int kSmallSegmentBytes = 1024;  // with its headers below IPv6's least MTU, 1280
 
 Hello with_padding(Hello hello) {
     hello.features |= kPadding;
@@ -48,12 +47,14 @@ Result<ListeningSocket> listen_numeric(const std::string& host, const std::strin
 
 class Acceptor final : public NngClosable, public std::enable_shared_from_this<Acceptor> {
 public:
+    using Check = std::function<Status(const Hello& caller, const std::string& address)>;
+
     Acceptor(std::shared_ptr<NngHub> hub,
              nng_stream_listener* listener,
              std::function<Hello()> own,
              std::shared_ptr<auth::Keys> keys,
              Nanos handshake_timeout,
-             std::function<Status(const Hello&)> check,
+             Check check,
              std::function<void(std::shared_ptr<Link>)> on_link)
         : hub_(std::move(hub)),
           listener_(listener),
@@ -102,12 +103,12 @@ private:
         if (nng_stream_get_addr(stream.get(), NNG_OPT_REMADDR, &address) == 0) {
             handshake.peer_address = nng_address_text(address);
         }
-        auto check = [weak = weak_from_this()](const Hello& peer) {
+        auto check = [weak = weak_from_this(), from = handshake.peer_address](const Hello& peer) {
             auto self = weak.lock();
             if (!self || self->closed_) {
                 return Status(Errc::shutting_down, "not listening any more");
             }
-            return self->check_ ? self->check_(peer) : ok_status();
+            return self->check_(peer, from);
         };
         auto begin = [hub = hub_, number = handshake.number](uint64_t proof) {
             return hub->doorway.begin_handshake(number, proof);
@@ -124,7 +125,7 @@ private:
             auto on_link = self->on_link_;
             (*on_link)(std::move(link).value());
         };
-        NngConnection::start(hub_, std::move(stream), std::move(handshake));
+        start_nng_link(hub_, std::move(stream), std::move(handshake));
     }
 
     std::shared_ptr<NngHub> hub_;
@@ -132,7 +133,7 @@ private:
     const std::function<Hello()> own_;
     const std::shared_ptr<auth::Keys> keys_;
     const Nanos handshake_timeout_;
-    const std::function<Status(const Hello&)> check_;
+    const Check check_;
     const std::shared_ptr<std::function<void(std::shared_ptr<Link>)>> on_link_;
     const uint64_t hub_id_;
     bool closed_ = false;
@@ -159,17 +160,19 @@ private:
 
 }  // namespace
 
-NngTransport::NngTransport(Loop& loop, Nanos handshake_timeout, bool loop_reads)
+NngTransport::NngTransport(Loop& loop, Nanos handshake_timeout)
     : loop_(loop),
       handshake_timeout_(handshake_timeout),
       hub_(std::make_shared<NngHub>(loop)),
       used_(std::make_shared<UsedDiallers>()),
-      resolver_(std::make_unique<Resolver>(loop)) {
-    hub_->loop_reads = loop_reads;
-}
+      resolver_(std::make_unique<Resolver>(loop)),
+      paths_(std::make_unique<PathMtu>(loop, [this](const PathMtu::Attempt& one, Done done) {
+          log_in(one.address, one.hello, one.deadline, one.segment_bytes, std::move(done));
+      })) {}
 
 NngTransport::~NngTransport() {
     lifetime_.end();
+    paths_.reset();
     resolver_.reset();
     hub_->shut_and_wait();
 }
@@ -178,8 +181,20 @@ void NngTransport::connect(const std::string& address,
                            const Hello& hello,
                            Nanos deadline,
                            Done done) {
+    paths_->connect(address, hello, deadline, std::move(done));
+}
+
+bool NngTransport::awaits_padding(const std::string& address) const {
+    return paths_->awaits_padding(address);
+}
+
+std::vector<std::string> NngTransport::black_holes() const { return paths_->black_holes(); }
+
+void NngTransport::log_in(
+    const std::string& address, const Hello& hello, Nanos deadline, int segment_bytes, Done done) {
     const auto in_clear = [=, this](Done then) {
-        converse(address, hello, std::nullopt, deadline, std::move(then));
+        auto speaker = std::make_unique<Conversation>(hello, std::nullopt);
+        dial(address, std::move(speaker), deadline, segment_bytes, std::move(then));
     };
     if (!keys_) return in_clear(std::move(done));
     const Hello caller = keys_->as_caller(hello);
@@ -192,37 +207,13 @@ void NngTransport::connect(const std::string& address,
         };
     }
     if (!pass) return fail_later(std::move(done), pass.status());
-    converse(address, caller, *pass, deadline, std::move(done));
-}
-
-// Only the first connection's failure counts. A link that comes second is dropped, and so closes.
-void NngTransport::converse(const std::string& address,
-                            const Hello& hello,
-                            const std::optional<auth::Pass>& pass,
-                            Nanos deadline,
-                            Done done) {
-    const auto waiting = std::make_shared<Done>(std::move(done));
-    const auto finish = [waiting](Result<std::shared_ptr<Link>> link) {
-        if (const Done call = std::exchange(*waiting, nullptr)) call(std::move(link));
-    };
-    const Hello own = with_padding(hello);
-    const Task compete = lifetime_.guard([=, this] {
-        if (!*waiting) return;
-        auto opened = [=, this](Result<std::shared_ptr<Link>> link) {
-            if (!link.is_ok() || !*waiting) return;
-            hub_->complain("connection to " + address +
-                           ": full-size packets get lost, so it uses small ones; check the MTU");
-            finish(std::move(link));
-        };
-        const Nanos until = std::max(deadline, loop_.now() + kPaddingTime - kPaddingPatience);
-        dial(address, std::make_unique<Conversation>(own, pass), until, opened, kSmallSegmentBytes);
-    });
-    const auto on_padding = [this, compete] { loop_.after(kPaddingPatience, compete); };
-    dial(address, std::make_unique<Conversation>(own, pass, on_padding), deadline, finish);
+    auto speaker = std::make_unique<Conversation>(caller, *pass);
+    dial(address, std::move(speaker), deadline, segment_bytes, std::move(done));
 }
 
 void NngTransport::connect_relay(const std::string& address, Nanos deadline, Done done) {
-    dial(address, std::make_unique<Relay>(), deadline, std::move(done));
+    const int segment_bytes = paths_->segment_bytes(address);
+    dial(address, std::make_unique<Relay>(), deadline, segment_bytes, std::move(done));
 }
 
 void NngTransport::connect_through(std::shared_ptr<Link> pipe,
@@ -234,7 +225,11 @@ void NngTransport::connect_through(std::shared_ptr<Link> pipe,
     const Result<auth::Pass> pass = keys_->pass_for(address, caller);
     if (!pass) return fail_later(std::move(done), pass.status());
     auto speaker = std::make_unique<Conversation>(with_padding(caller), *pass);
-    speak_through(loop_, std::move(pipe), std::move(speaker), deadline, std::move(done));
+    auto greeted = lifetime_.guard([this, done](Result<std::shared_ptr<Link>> link) {
+        if (!link.is_ok()) return done(std::move(link));
+        exchange_padding(loop_, std::move(link).value(), kHandshakeTimeout, done);
+    });
+    speak_through(loop_, std::move(pipe), std::move(speaker), deadline, std::move(greeted));
 }
 
 void NngTransport::fail_later(Done done, const Status& why) {
@@ -244,8 +239,8 @@ void NngTransport::fail_later(Done done, const Status& why) {
 void NngTransport::dial(const std::string& address,
                         std::unique_ptr<Speaker> speaker,
                         Nanos deadline,
-                        Done done,
-                        int segment_bytes) {
+                        int segment_bytes,
+                        Done done) {
     used_->free_if_worthwhile();
     NngHandshake handshake;
     handshake.dialler = true;
@@ -281,6 +276,11 @@ Result<std::unique_ptr<Listener>> NngTransport::listen(
     std::function<Status(const Hello&)> check,
     std::function<void(std::shared_ptr<Link>)> on_link) {
     LFS_ASSIGN(const Hosts hosts, addresses_to_listen_on(host_of(address)));
+    // A transport that goes shuts its acceptors.
+    const auto admit = [this, check](const Hello& caller, const std::string& from) {
+        paths_->note_caller(caller, from);
+        return check ? check(caller) : ok_status();
+    };
     auto all = std::make_unique<NngListener>();
     Status failure;
     for (const std::string& host : hosts) {
@@ -292,7 +292,7 @@ Result<std::unique_ptr<Listener>> NngTransport::listen(
             continue;
         }
         all->add(std::make_shared<Acceptor>(
-                     hub_, one->listener, hello, keys_, handshake_timeout_, check, on_link),
+                     hub_, one->listener, hello, keys_, handshake_timeout_, admit, on_link),
                  one->address);
     }
     if (all->address().empty()) return failure;

@@ -10,9 +10,7 @@
 // pitfalls of NNG that shape this code, see nng_aio.h and nng_used_diallers.h. The child of a
 // process that has used NNG can only connect, and only after avoid_nng().
 //
-// A path may lose full-size packets without a word (an MTU black hole, RFC 2923). The padding of
-// conversation.h finds that out. If it is late, a connection with small segments competes with the
-// first one, and the caller gets whichever opens first.
+// Connections are made through path_mtu.h, which finds paths that lose full-size packets.
 //
 // NNG never sees a host name: it would try only its first address, and a silent DNS server would
 // block the threads that all connections need. See resolver.h and nng_dial.h.
@@ -37,16 +35,14 @@
 namespace lumeofs {
 
 class NngHub;
+class PathMtu;
 class Resolver;
 class UsedDiallers;
 
 class NngTransport final : public Transport, private Tunnels {
 public:
-    // A program that connects to us has so long to say a whole hello. `loop_reads`: the loop waits
-    // for the sockets and reads them itself (nng_descriptor.h).
-    explicit NngTransport(Loop& loop,
-                          Nanos handshake_timeout = kHandshakeTimeout,
-                          bool loop_reads = true);
+    // A program that connects to us has so long to say a whole hello.
+    explicit NngTransport(Loop& loop, Nanos handshake_timeout = kHandshakeTimeout);
     NngTransport(Loop& loop, std::shared_ptr<auth::Keys> keys) : NngTransport(loop) {
         use_keys(std::move(keys));
     }
@@ -56,7 +52,7 @@ public:
 
     // Before the first connection. Without keys all is in clear.
     void use_keys(std::shared_ptr<auth::Keys> keys) { keys_ = std::move(keys); }
-    void avoid_nng() { avoids_nng_ = true; }  // see socket_link.h
+    void avoid_nng() { avoids_nng_ = true; }  // see plain_link.h
     // listen() uses these addresses for the name `host`, instead of looking it up.
     void use_own_addresses(std::string host, Hosts addresses) {
         own_host_ = std::move(host);
@@ -73,6 +69,8 @@ public:
         std::function<Status(const Hello&)> check,
         std::function<void(std::shared_ptr<Link>)> on_link) override;
     void hold_sends(bool hold) override;
+    bool awaits_padding(const std::string& address) const override;
+    std::vector<std::string> black_holes() const override;
     Tunnels* tunnels() override { return keys_ ? this : nullptr; }
 
 private:
@@ -82,16 +80,16 @@ private:
                          const Hello& hello,
                          Nanos deadline,
                          Done done) override;
-    void converse(const std::string& address,
-                  const Hello& hello,
-                  const std::optional<auth::Pass>& pass,
-                  Nanos deadline,
-                  Done done);
+    void log_in(const std::string& address,
+                const Hello& hello,
+                Nanos deadline,
+                int segment_bytes,
+                Done done);
     void dial(const std::string& address,
               std::unique_ptr<Speaker> speaker,
               Nanos deadline,
-              Done done,
-              int segment_bytes = 0);
+              int segment_bytes,
+              Done done);
     void fail_later(Done done, const Status& why);
     Result<Hosts> addresses_to_listen_on(const std::string& host) const;
 
@@ -101,6 +99,7 @@ private:
     std::shared_ptr<NngHub> hub_;
     std::shared_ptr<UsedDiallers> used_;
     std::unique_ptr<Resolver> resolver_;
+    std::unique_ptr<PathMtu> paths_;
     std::string own_host_;
     Hosts own_addresses_;
     bool avoids_nng_ = false;

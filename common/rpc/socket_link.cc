@@ -1,224 +1,295 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/rpc/socket_link.h"
 
-#include <netdb.h>
-#include <netinet/tcp.h>
-#include <sys/epoll.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
-#include <tuple>
+#include <algorithm>
 #include <utility>
 
-#include "common/base/words.h"
-#include "common/rpc/keepalive.h"
+#include "common/base/assert.h"
+#include "common/rpc/conversation.h"
 
 namespace lumeofs {
 namespace {
 
-// -1 if there is no socket. A failed connect shows as a hang-up.
-int start_connect(const std::string& host, const std::string& port, int segment_bytes) {
-    addrinfo hints{};
-    hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
-    hints.ai_socktype = SOCK_STREAM;
-    addrinfo* found = nullptr;
-    if (getaddrinfo(bare_host(host).c_str(), port.c_str(), &hints, &found) != 0) return -1;
-    const int fd = socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd >= 0) {
-        const int on = 1;
-        setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-        if (segment_bytes != 0)
-            setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &segment_bytes, sizeof segment_bytes);
-        enable_keepalive(fd, kSendStall);
-        std::ignore = ::connect(fd, found->ai_addr, found->ai_addrlen);
-    }
-    freeaddrinfo(found);
-    return fd;
+constexpr size_t kReadOnLoopMax = 64 * 1024;
+constexpr size_t kReadOnWorkerMin = 48 * 1024;  // below one large segment of TCP
+constexpr int kBulkCredit = 8;
+constexpr uint64_t kFramesBeforeBurst = 2;
+constexpr uint64_t kBurstBytesMax = 32 * 1024;
+
+bool links_chunkd_to_server(const Conversation& conversation) {
+    Role one = conversation.own_role(), other = conversation.peer().role;
+    if (one != Role::chunkd) std::swap(one, other);
+    return one == Role::chunkd && (other == Role::chunkd || other == Role::metad);
 }
-
-// Until the handshake ends, its timer keeps it alive.
-class SocketLink final : public Link,
-                         public NngClosable,
-                         public std::enable_shared_from_this<SocketLink> {
-public:
-    SocketLink(std::shared_ptr<NngHub> hub, NngHandshake handshake)
-        : hub_(std::move(hub)), handshake_(std::move(handshake)), speaker_(*handshake_.speaker) {}
-    ~SocketLink() override {
-        hub_->remove(handshake_.number);
-        close_socket();
-    }
-
-    void start(Result<Hosts> addresses) {
-        hub_->add(handshake_.number, weak_from_this());
-        if (!addresses)
-            return end_later(
-                addresses.status().with_context("cannot connect to " + peer_address()));
-        addresses_ = std::move(*addresses);
-        try_next();
-    }
-    void shut() override {
-        handshake_.finished = nullptr;
-        events_.reset();
-        close_socket();
-    }
-
-    bool send(Frame frame) override {
-        if (!socket_.is_open() || !writable()) return false;
-        speaker_.push(std::move(frame));
-        speak();
-        return true;
-    }
-    uint64_t waiting() const override { return speaker_.waiting(); }
-    uint64_t received() const override { return received_; }
-    uint64_t taken() const override { return sent_ - std::min(sent_, socket_.unacknowledged()); }
-    void pause(bool paused) override {
-        if (std::exchange(is_paused_, paused) && !paused && socket_.is_open())
-            hub_->loop.post(if_alive(&SocketLink::receive));
-    }
-    void close() override {
-        if (socket_.is_open()) end_later(Status(Errc::disconnected, "closed here"));
-    }
-    const Hello& peer() const override { return speaker_.peer(); }
-    const std::string& peer_address() const override { return handshake_.peer_address; }
-    void set_events(LinkEvents events) override {
-        events_ = std::make_shared<LinkEvents>(std::move(events));
-    }
-
-private:
-    Task if_alive(void (SocketLink::*step)()) {
-        return [weak = weak_from_this(), step] {
-            if (const auto self = weak.lock()) (*self.*step)();
-        };
-    }
-
-    // The loop waits only for readable descriptors, so it watches an epoll set with the socket.
-    bool watch_socket() {
-        const int poll = epoll_create1(EPOLL_CLOEXEC);
-        epoll_event wanted{EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, {}};
-        if (poll < 0) return false;
-        if (epoll_ctl(poll, EPOLL_CTL_ADD, socket_.fd(), &wanted) == 0 &&
-            hub_->loop.watch(poll, if_alive(&SocketLink::on_ready))) {
-            poll_ = poll;
-            return true;
-        }
-        ::close(poll);
-        return false;
-    }
-
-    void close_socket() {
-        socket_.close();
-        if (poll_ < 0) return;
-        hub_->loop.unwatch(poll_);
-        ::close(std::exchange(poll_, -1));
-        hub_->loop.cancel(std::exchange(timer_, 0));
-    }
-
-    void set_timer(size_t shares) {
-        const Nanos left = std::max<Nanos>(handshake_.deadline - hub_->loop.now(), 0);
-        hub_->loop.cancel(timer_);
-        timer_ = hub_->loop.after(left / static_cast<Nanos>(shares), [self = shared_from_this()] {
-            if (!self->is_connected_ && self->next_ < self->addresses_.size())
-                return self->try_next();
-            self->end_later(Status(Errc::timeout, "no complete hello in time"));
-        });
-    }
-
-    void try_next() {
-        while (next_ < addresses_.size()) {
-            close_socket();
-            socket_.adopt(start_connect(
-                addresses_[next_++], port_of(peer_address()), handshake_.segment_bytes));
-            if (socket_.is_open() && watch_socket())
-                return set_timer(addresses_.size() - next_ + 1);
-        }
-        end_later(Status(Errc::disconnected,
-                         "cannot connect to " + peer_address() +
-                             ": Connection refused, or the host is unreachable"));
-    }
-
-    void on_ready() {
-        epoll_event seen{};
-        if (poll_ < 0 || epoll_wait(poll_, &seen, 1, 0) != 1) return;
-        if (!is_connected_) {
-            if ((seen.events & (EPOLLERR | EPOLLHUP)) != 0) return try_next();
-            is_connected_ = true;
-            set_timer(1);
-        }
-        has_hung_up_ = (seen.events & EPOLLRDHUP) != 0;
-        speak();
-        receive();
-    }
-
-    void speak() {
-        View pieces[FrameWriter::kMaxPieces];
-        while (const size_t count = speaker_.gather(pieces)) {
-            const size_t bytes = socket_.send(pieces, count);
-            if (bytes == 0) return;  // on_ready() comes when the socket has room, or has failed
-            speaker_.sent(bytes);
-            sent_ += bytes;
-        }
-        if (const Status why = speaker_.last_word(); !why.is_ok()) end_later(why);
-    }
-
-    // One read per task, so that every connection gets its turn.
-    void receive() {
-        if (!socket_.is_open() || is_paused_ || !speaker_.last_word().is_ok()) return;
-        Reception got;
-        receive_once(socket_, speaker_, kMaxIoBytes, &got);
-        received_ += got.bytes;
-        if (handshake_.finished && got.status.is_ok()) speak();
-        if (handshake_.finished && socket_.is_open() && speaker_.is_open()) {
-            hub_->loop.cancel(std::exchange(timer_, 0));
-            std::exchange(handshake_.finished, nullptr)(hand_out());
-        }
-        for (Frame& frame : got.frames) {
-            const auto events = events_;  // a callback may replace them
-            if (socket_.is_open() && events && events->on_frame) events->on_frame(std::move(frame));
-        }
-        if (!socket_.is_open()) return;
-        if (!got.status.is_ok()) return end_later(got.status);
-        if (got.end != 0)
-            return end_later(Status(Errc::disconnected, "the peer closed the connection"));
-        if (got.bytes > 0 && (!got.is_short || has_hung_up_))
-            hub_->loop.post(if_alive(&SocketLink::receive));
-    }
-
-    // An owner that drops the link gets no further event, even while a task still holds it.
-    std::shared_ptr<Link> hand_out() {
-        return {static_cast<Link*>(this), [self = shared_from_this()](Link*) { self->shut(); }};
-    }
-
-    void end_later(const Status& why) {
-        const auto self = shared_from_this();
-        close_socket();
-        hub_->loop.post([self, why] {
-            const auto finished = std::exchange(self->handshake_.finished, nullptr);
-            const auto events = std::exchange(self->events_, nullptr);
-            if (finished) finished(why);
-            if (events && events->on_closed) events->on_closed(why);
-        });
-    }
-
-    const std::shared_ptr<NngHub> hub_;
-    NngHandshake handshake_;
-    Speaker& speaker_;
-    Hosts addresses_;
-    size_t next_ = 0;  // in addresses_
-    NngDescriptor socket_;
-    int poll_ = -1;
-    TimerId timer_ = 0;
-    std::shared_ptr<LinkEvents> events_;
-    uint64_t received_ = 0;
-    uint64_t sent_ = 0;
-    bool is_connected_ = false;
-    bool has_hung_up_ = false;  // no further event will come
-    bool is_paused_ = false;
-};
 
 }  // namespace
 
-void dial_socket(std::shared_ptr<NngHub> hub, NngHandshake handshake, Result<Hosts> addresses) {
-    std::make_shared<SocketLink>(std::move(hub), std::move(handshake))->start(std::move(addresses));
+SocketLink::SocketLink(std::shared_ptr<NngHub> hub, NngHandshake handshake)
+    : hub_(std::move(hub)),
+      handshake_(std::move(handshake)),
+      speaker_(std::move(handshake_.speaker)),
+      conversation_(dynamic_cast<Conversation*>(speaker_.get())) {}
+
+// --- handshake
+
+// A byte at a time does not help a slow sender: the deadline is one for the whole hello.
+void SocketLink::begin_handshake() {
+    hub_->add(handshake_.number, weak_from_this());
+    set_deadline(handshake_.deadline);
+}
+
+void SocketLink::set_deadline(Nanos deadline) {
+    hub_->loop.cancel(deadline_);
+    deadline_ = hub_->loop.after(
+        std::max<Nanos>(deadline - hub_->loop.now(), kMillisecond), [self = shared_from_this()] {
+            self->failed(Status(Errc::timeout, "no complete hello in time"));
+        });
+}
+
+bool SocketLink::awaits_padding() const {
+    return conversation_ != nullptr && conversation_->awaits_padding();
+}
+
+// The padding of a caller that has logged in may take as long as its bytes keep coming.
+void SocketLink::go_on_with_handshake() {
+    if (awaits_padding()) {
+        conversation_->set_segment_bytes(segment_bytes());
+        set_deadline(hub_->loop.now() + kHandshakeTimeout);
+    }
+    speak();
+    if (speaker_->is_open()) opened();
+}
+
+void SocketLink::opened() {
+    state_ = State::open;
+    sends_bursts_ = conversation_ != nullptr && links_chunkd_to_server(*conversation_);
+    hub_->loop.cancel(deadline_);
+    hub_->doorway.leave(handshake_.number);
+    if (handshake_.dialler) hub_->refusals.erase(handshake_.peer_address);
+    // The owner's pointer has a count of its own, because tasks hold the link too.
+    auto drop = [self = shared_from_this()](Link*) mutable {
+        std::exchange(self, nullptr)->abandon();
+    };
+    auto finished = std::exchange(handshake_.finished, nullptr);
+    finished(std::shared_ptr<Link>(static_cast<Link*>(this), std::move(drop)));
+}
+
+// --- receiving
+
+// One read per task, so that every connection gets its turn.
+// A short read ends an event of the loop: new bytes cause another one, and a hang-up causes two.
+// Other reads go on until they find nothing, because they may stand for events that were skipped.
+void SocketLink::readable(bool is_event) {
+    if (has_ended() || worker_receives_) return;
+    if (paused_) {
+        reads_later_ = true;
+        return;
+    }
+    if (bulk_credit_ > 0 && socket_.available() >= kReadOnWorkerMin) return receive_on_worker({});
+    Reception got;
+    receive_once(socket_, *speaker_, kReadOnLoopMax, &got);
+    if (got.bytes == 0 && got.end == 0) return;
+    const bool reads_on = !is_event || !got.is_short;
+    if (is_in_handshake()) return deliver(std::move(got), reads_on);
+    bulk_credit_ = got.bytes >= kReadOnWorkerMin ? kBulkCredit : std::max(bulk_credit_ - 1, 0);
+    got.has_bulk_payload() ? receive_on_worker(std::move(got)) : deliver(std::move(got), reads_on);
+}
+
+void SocketLink::receive_on_worker(Reception begun) {
+    const auto got = std::make_shared<Reception>(std::move(begun));
+    worker_receives_ = true;
+    bulk_credit_ = kBulkCredit;
+    hub_->loop.offload([this, got] { receive_bulk(socket_, *speaker_, got.get()); },
+                       [this, got, self = shared_from_this()] {
+                           worker_receives_ = false;
+                           state_ == State::open ? deliver(std::move(*got)) : close_socket();
+                       });
+}
+
+void SocketLink::deliver(Reception got, bool reads_on) {
+    const Status& status = got.status;
+    received_ += got.bytes;
+    frames_since_reception_ = 0;
+    // The listener's check may have ended the transport.
+    if (is_in_handshake() && (status.is_ok() || speaker_->is_open())) go_on_with_handshake();
+    for (Frame& frame : got.frames) {
+        // Held for the call, so that a callback may replace the events or drop the link.
+        auto events = events_;
+        if (state_ != State::open || !events || !events->on_frame) break;
+        events->on_frame(std::move(frame));
+    }
+    if (has_ended()) return;
+    if (!status.is_ok()) return failed(status);
+    if (got.end != 0) return failed(why_ended(got.end));
+    if (reads_on && socket_.is_open()) receive();
+}
+
+// lumeofs-http closes a connection whose first bytes are no request, without a reply.
+Status SocketLink::why_ended(ssize_t end) const {
+    if (end != NngDescriptor::kEnded) return Status(Errc::disconnected, "Connection reset");
+    if (!handshake_.dialler || received_ > 0)
+        return Status(Errc::disconnected, "the peer closed the connection");
+    return Status(Errc::disconnected,
+                  "the peer closed the connection without a greeting: it has just stopped, or this "
+                  "is an HTTP port, and the server's RPC port is `port` in its configuration");
+}
+
+void SocketLink::receive() {
+    hub_->loop.post([self = shared_from_this()] { self->readable(false); });
+}
+
+void SocketLink::pause(bool paused) {
+    paused_ = paused;
+    if (!paused && state_ == State::open && std::exchange(reads_later_, false)) receive();
+}
+
+// --- sending
+
+// Bytes that the socket takes at once cost no other thread. The rest, and a broken stream, are left
+// to send_when_possible(): so a failure is never told from inside send().
+void SocketLink::speak() {
+    if (awaits_room_ || worker_sends_) return;
+    const bool is_bulk = speaker_->waiting() >= Buffer::kBulkBytes && speaker_->last_word().is_ok();
+    if (is_bulk) return send_on_worker();
+    View pieces[FrameWriter::kMaxPieces];
+    while (const size_t count = speaker_->gather(pieces)) {
+        const size_t taken = socket_.is_open() ? socket_.send(pieces, count) : 0;
+        awaits_room_ = taken == 0;
+        if (awaits_room_) return send_when_possible();
+        speaker_->sent(taken);
+        sent_ += taken;
+    }
+    if (const Status why = speaker_->last_word(); !why.is_ok()) fail_later(why);
+}
+
+void SocketLink::resume_sending(size_t sent_meanwhile) {
+    if (has_ended() || !std::exchange(awaits_room_, false)) return;
+    speaker_->sent(sent_meanwhile);
+    sent_ += sent_meanwhile;
+    speak();
+}
+
+void SocketLink::send_on_worker() {
+    const auto done = std::make_shared<Transmission>();
+    backlog_ = speaker_->waiting();
+    worker_sends_ = true;
+    hub_->loop.offload([this, done] { *done = send_bulk(socket_, *speaker_); },
+                       [this, done, self = shared_from_this()] {
+                           worker_sends_ = false;
+                           if (state_ != State::open) return close_socket();
+                           sent_ += done->bytes;
+                           for (Frame& frame : std::exchange(queued_, {}))
+                               speaker_->push(std::move(frame));
+                           awaits_room_ = done->is_blocked;
+                           awaits_room_ ? send_when_possible() : speak();
+                       });
+}
+
+// While a worker sends, the socket has bytes that sent_ does not count yet.
+uint64_t SocketLink::taken() const {
+    taken_ = std::max(taken_, sent_ - std::min(sent_, socket_.unacknowledged()));
+    return taken_;
+}
+
+bool SocketLink::send(Frame frame) {
+    LFS_ASSERT(frame.body.size() <= kMaxBodyBytes && frame.payload.size() <= kMaxPayloadBytes);
+    if (state_ != State::open || waiting() > kMaxQueuedBytesPerLink) return false;
+    if (worker_sends_) {
+        backlog_ += kFrameHeaderBytes + frame.body.size() + frame.payload.size();
+        queued_.push_back(std::move(frame));
+        return true;
+    }
+    const bool queued = waiting() > 0;
+    speaker_->push(std::move(frame));
+    if (!hub_->held) {
+        if (!joins_burst()) speak();
+    } else if (!queued) {
+        hub_->after_hold.push_back([self = shared_from_this()] {
+            if (self->state_ == State::open) self->speak();
+        });
+    }
+    return true;
+}
+
+bool SocketLink::joins_burst() {
+    if (!sends_bursts_ || ++frames_since_reception_ <= kFramesBeforeBurst ||
+        waiting() >= kBurstBytesMax)
+        return false;
+    if (!std::exchange(has_burst_, true)) hub_->loop.post(guarded([this] { send_burst(); }));
+    return true;
+}
+
+void SocketLink::send_burst() {
+    if (std::exchange(has_burst_, false) && state_ == State::open) speak();
+}
+
+void SocketLink::set_events(LinkEvents events) {
+    events_ = std::make_shared<LinkEvents>(std::move(events));
+}
+
+// --- end
+
+void SocketLink::shut() {
+    if (state_ == State::closed) return;
+    state_ = State::closed;
+    hub_->doorway.leave(handshake_.number);
+    events_.reset();
+    handshake_.finished = nullptr;
+    hub_->loop.cancel(deadline_);
+    end_stream();
+    close_socket();
+}
+
+// The number of a descriptor that a worker uses must not go to another connection.
+void SocketLink::close_socket() {
+    if (state_ == State::closed && !worker_receives_ && !worker_sends_) socket_.close();
+}
+
+void SocketLink::abandon() {
+    events_.reset();
+    if (hub_->gone()) return;
+    send_burst();
+    shut();
+}
+
+void SocketLink::close() {
+    if (state_ != State::open) return;
+    send_burst();
+    state_ = State::closing;
+    end_stream();
+    fail_later(Status(Errc::disconnected, "closed here"));
+}
+
+void SocketLink::fail_later(const Status& why) {
+    hub_->loop.post([self = shared_from_this(), why] {
+        if (self->state_ != State::closed) self->failed(why);
+    });
+}
+
+// Ends the connection and tells whoever waits: the dialler, the log, or the link's owner.
+void SocketLink::failed(const Status& why) {
+    const bool in_hello = state_ == State::hello;
+    const bool is_logged = is_connected_ && state_ != State::closing;
+    auto self = shared_from_this();
+    auto events = std::move(events_);
+    auto finished = std::move(handshake_.finished);
+    shut();
+    if (is_logged && (in_hello || why.code() == Errc::protocol || why.code() == Errc::corrupt)) {
+        if (handshake_.dialler) {
+            // A lasting failure comes with each try.
+            const std::string text = why.to_string();
+            if (std::exchange(hub_->refusals[handshake_.peer_address], text) != text)
+                hub_->complain("connection to " + handshake_.peer_address + ": " + text);
+        } else {
+            hub_->complain("connection from " + handshake_.peer_address +
+                           " closed: " + why.to_string());
+        }
+    }
+    if (in_hello) {
+        if (finished) finished(why);
+    } else if (events && events->on_closed) {
+        events->on_closed(why);
+    }
 }
 
 }  // namespace lumeofs

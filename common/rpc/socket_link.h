@@ -1,19 +1,120 @@
 // SPDX-License-Identifier: Apache-2.0
-// An outgoing connection on a plain socket. It calls nothing of NNG, and does all its work on the
-// loop. The child of a fork needs it, because NNG ends any process that uses it after its parent
-// did. So does a connection with small segments, because NNG cannot set their size.
-// The addresses are tried in turn, each for an equal share of the time.
-// single-thread: the loop, which must be able to watch descriptors.
+// SocketLink: the TCP socket of a Speaker. Its two kinds differ in how they connect and how they
+// wait for room to send: nng_link.h and plain_link.h.
+//
+// The loop reads the socket when something has come; what is not read stops the sender through TCP.
+// One send at a time; frames pushed meanwhile leave with the next. A peer that takes nothing for
+// kSendStall is taken for dead. Its timer keeps a link alive until it opens, and its owner from
+// then on: dropping the link closes the connection.
+//
+// Between a chunkd and another server, a burst of small frames shares one system call: only the
+// first two after a reception leave at once, and the rest follow the tasks that are already queued.
+//
+// Small messages stay on the loop, because a hand-off would cost more than they do. For bulk data
+// the loop lends one direction of the socket and the speaker to a worker (Loop::offload), and does
+// not touch it until that job is done.
+// single-thread: the loop, which must be able to watch descriptors, except for those jobs.
 #pragma once
 
+#include <functional>
 #include <memory>
+#include <string>
+#include <vector>
 
-#include "common/env/host_lookup.h"
-#include "common/rpc/nng_link.h"
+#include "common/base/lifetime.h"
+#include "common/env/transport.h"
+#include "common/rpc/nng_aio.h"
+#include "common/rpc/socket_transfer.h"
 
 namespace lumeofs {
 
-// The handshake's `finished` comes from a later task.
-void dial_socket(std::shared_ptr<NngHub> hub, NngHandshake handshake, Result<Hosts> addresses);
+class Conversation;
+
+struct NngHandshake {
+    bool dialler = false;
+    uint64_t number = 0;  // of NngHub::next_id()
+    std::unique_ptr<Speaker> speaker;
+    Nanos deadline = 0;  // of now()
+    std::string peer_address;
+    int segment_bytes = 0;  // TCP's limit in both directions, for dial_socket(); 0: the path's own
+    std::function<void(Result<std::shared_ptr<Link>>)> finished;  // exactly once
+};
+
+class SocketLink : public Link, public NngClosable, public SharedLifetime<SocketLink> {
+public:
+    ~SocketLink() override { hub_->remove(handshake_.number); }
+
+    bool send(Frame frame) final;
+    uint64_t waiting() const final { return worker_sends_ ? backlog_ : speaker_->waiting(); }
+    uint64_t received() const final { return received_; }
+    uint64_t taken() const final;
+    size_t segment_bytes() const final { return socket_.segment_bytes(); }
+    void pause(bool paused) final;
+    void close() final;
+    const Hello& peer() const final { return speaker_->peer(); }
+    const std::string& peer_address() const final { return handshake_.peer_address; }
+    void set_events(LinkEvents events) final;
+
+    void shut() final;
+
+protected:
+    SocketLink(std::shared_ptr<NngHub> hub, NngHandshake handshake);
+
+    // The speaker has gathered bytes that the socket did not take. Call resume_sending() later.
+    virtual void send_when_possible() = 0;
+    // No further event may come of the socket. May be called twice.
+    virtual void end_stream() = 0;
+
+    void begin_handshake();
+    bool is_in_handshake() const { return state_ == State::hello; }
+    bool has_ended() const { return state_ == State::closing || state_ == State::closed; }
+    bool awaits_padding() const;
+    void readable(bool is_event);
+    void deliver(Reception got, bool reads_on = true);
+    void resume_sending(size_t sent_meanwhile);
+    void fail_later(const Status& why);
+    void failed(const Status& why);
+
+    const std::shared_ptr<NngHub> hub_;
+    NngHandshake handshake_;
+    const std::unique_ptr<Speaker> speaker_;
+    NngDescriptor socket_;
+    bool is_connected_ = false;  // a failure before that is not logged
+
+private:
+    enum class State { hello, open, closing, closed };
+
+    void set_deadline(Nanos deadline);
+    void go_on_with_handshake();
+    void opened();
+    Status why_ended(ssize_t end) const;
+    void receive();
+    void receive_on_worker(Reception begun);
+    void speak();
+    bool joins_burst();
+    void send_burst();
+    void send_on_worker();
+    void close_socket();
+    void abandon();  // the link was dropped: close without an event
+
+    Conversation* const conversation_;  // the speaker; null for a relay
+    State state_ = State::hello;
+    TimerId deadline_ = 0;
+    std::shared_ptr<LinkEvents> events_;
+    uint64_t received_ = 0;  // bytes on the socket
+    uint64_t sent_ = 0;
+    mutable uint64_t taken_ = 0;
+    bool awaits_room_ = false;  // until resume_sending()
+    bool worker_receives_ = false;
+    bool worker_sends_ = false;
+    std::vector<Frame> queued_;  // meanwhile
+    uint64_t backlog_ = 0;       // meanwhile: with those
+    int bulk_credit_ = 0;        // small reads until no more bulk data is expected
+    uint64_t frames_since_reception_ = 0;
+    bool sends_bursts_ = false;
+    bool has_burst_ = false;  // send_burst() is posted
+    bool paused_ = false;
+    bool reads_later_ = false;  // when it is not paused any more
+};
 
 }  // namespace lumeofs

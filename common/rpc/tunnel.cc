@@ -48,6 +48,7 @@ public:
     uint64_t waiting() const override { return pipe_->waiting(); }
     uint64_t received() const override { return pipe_->received(); }
     uint64_t taken() const override { return sent_ - std::min(sent_, waiting()); }
+    size_t segment_bytes() const override { return pipe_->segment_bytes(); }
     void pause(bool paused) override { pipe_->pause(paused); }
     void close() override {
         is_closing_ = true;

@@ -144,6 +144,10 @@ Result<uint16_t> common_revision(const Hello& own, const Hello& peer) {
 
 Status check_hello(const Hello& own, const Hello& peer) {
     LFS_TRY(common_revision(own, peer).status());
+    if (peer.protocol_revision == 1 && (peer.features & kPadding) == 0) {
+        return protocol(describe(peer) +
+                        " is older than release 0.4.0: upgrade that program to 0.4.0 or later");
+    }
     if (!known_role(static_cast<uint8_t>(peer.role))) return protocol("unknown role");
     const bool own_set = own.cluster_id_high != 0 || own.cluster_id_low != 0;
     const bool peer_set = peer.cluster_id_high != 0 || peer.cluster_id_low != 0;
@@ -156,11 +160,11 @@ Status check_hello(const Hello& own, const Hello& peer) {
     return ok_status();
 }
 
-FrameHeaderBytes encode_frame_header(const Frame& frame, uint16_t revision) {
+FrameHeaderBytes encode_frame_header(const Frame& frame) {
     LFS_ASSERT(frame.body.size() <= kMaxBodyBytes && frame.payload.size() <= kMaxPayloadBytes);
     FrameHeaderBytes bytes{};
     std::memcpy(bytes.data(), kFrameMagic, sizeof kFrameMagic);
-    put_le(&bytes[4], revision);
+    put_le(&bytes[4], kFrameRevision);
     bytes[6] = static_cast<uint8_t>(frame.kind);
     put_le(&bytes[8], frame.method);
     put_le(&bytes[10], frame.status);
@@ -179,10 +183,10 @@ Result<FrameHeader> decode_frame_header(View bytes) {
         return protocol("frame starts with '" + escaped(bytes.first(sizeof kFrameMagic)) + "'");
     }
     const auto revision = get_le<uint16_t>(&bytes[4]);
-    if (revision < kOldestRevision || revision > kProtocolRevision) {
+    if (revision < kFrameRevision || revision > kProtocolRevision) {
         return protocol(fmt::format("frame of protocol revision {}, this program speaks {}",
                                     revision,
-                                    revisions(kOldestRevision, kProtocolRevision)));
+                                    revisions(kFrameRevision, kProtocolRevision)));
     }
     const uint8_t kind = bytes[6];
     if (kind < static_cast<uint8_t>(FrameKind::request) ||

@@ -6,7 +6,7 @@
 //
 // Hello                                     Frame header
 //   0  8  magic "LUMEOFS\n"                   0  4  magic "LFSf"
-//   8  2  newest protocol revision            4  2  protocol revision of the connection
+//   8  2  newest protocol revision            4  2  kFrameRevision
 //  10  1  role (Role)                         6  1  kind (FrameKind)
 //  11  1  zero                                7  1  zero
 //  12  2  refusal: 0, or the Errc number      8  2  method; a reply repeats its request's
@@ -29,13 +29,14 @@
 // After a hello with a login all is in TLS (common/rpc/conversation.h), or a refusal follows in
 // clear: a hello, and perhaps a text for people up to the end of the stream.
 // Features: 1 = the first frame in each direction is padding (a push of method 1003), and
-// the listener's answers the dialler's. A feature is used if both hellos have it.
+// the listener's answers the dialler's; 2 = the dialler has confirmed an MTU black hole.
 // Validity: a wrong magic, revision, kind, "zero" field, length or checksum ends the connection;
 // there is no resynchronising inside a byte stream. The lengths are checked against their limits
 // before anything is allocated for them. The payload is not covered here: its checksums are in the
 // body and go end to end, from the client to the disk.
-// Revision: a hello looks the same in all revisions. Frames have the newest revision that both
-// sides speak; without a common one the connection ends.
+// Revision: a hello looks the same in all revisions; without a common one the connection ends.
+// A frame names the revision that introduced its layout. A relay of 0.4.0 dials with its asker's
+// hello: it writes that hello's revision into frames, but reads only revision 1.
 // Pure functions; thread-safe.
 #pragma once
 
@@ -49,6 +50,7 @@
 
 namespace lumeofs {
 
+inline constexpr uint16_t kFrameRevision = 1;
 inline constexpr size_t kFrameHeaderBytes = 48;
 inline constexpr size_t kHelloNonceAt = 80, kHelloProofAt = 96;
 inline constexpr uint32_t kReplyBodyIsText = 1;  // in the deadline_ms of a reply
@@ -72,9 +74,9 @@ Status check_hello_start(View bytes);
 Result<HelloMessage> decode_hello(View bytes);
 // The newest revision that both speak. Errc::protocol: there is none; the text names all.
 Result<uint16_t> common_revision(const Hello& own, const Hello& peer);
-// The checks that every transport makes of a peer's hello: revision, role, and that the cluster ids
-// are equal unless one of them is 0 (Errc::config). Errc::protocol for the rest; the text names
-// both.
+// The checks that every transport makes of a peer's hello: revision, release, role, and that the
+// cluster ids are equal unless one of them is 0 (Errc::config). Errc::protocol for the rest; the
+// text names both.
 Status check_hello(const Hello& own, const Hello& peer);
 // "metad 3 of cluster 0123..ef", for logs.
 std::string describe(const Hello& hello);
@@ -83,7 +85,7 @@ std::string_view role_name(Role role);
 std::string escaped(View bytes);
 
 // The header of `frame`, checksum over its body included. Requires: body and payload within limits.
-FrameHeaderBytes encode_frame_header(const Frame& frame, uint16_t revision = kProtocolRevision);
+FrameHeaderBytes encode_frame_header(const Frame& frame);
 
 // The first 48 bytes of a frame.
 struct FrameHeader {

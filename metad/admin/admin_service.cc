@@ -81,6 +81,7 @@ AdminService::AdminService(const Parts& parts)
             parts.state,
             parts.service,
             asker_,
+            parts.transport,
             parts.http,
             parts.config,
             parts.peers,

@@ -40,6 +40,7 @@ struct Here {
     StateMachine& state;
     MetadService& service;
     Asker& asker;
+    const Transport& transport;
     const HttpCompanion* http;        // may be null
     Json config;                      // the keys that all metads are to have alike
     std::vector<std::string> peers;   // the addresses in its configuration

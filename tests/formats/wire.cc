@@ -33,8 +33,10 @@ Files write() {
 
 // Written again by the present code, what was read is the sample as it is written now.
 void read(const Files& fixture) {
-    const auto hello = decode_hello(fixture.at("hello"));
+    auto hello = decode_hello(fixture.at("hello"));
     REQUIRE(hello.is_ok());
+    CHECK(check_hello(Hello(), hello->hello).is_ok());
+    hello->hello.protocol_revision = kProtocolRevision;
     CHECK(bytes_of(encode_hello(hello->hello, hello->refusal)) == write()["hello"]);
 
     const View whole = fixture.at("frame");

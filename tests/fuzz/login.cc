@@ -5,6 +5,7 @@
 // one the fuzzer would never get past a checksum or a proof. That may be a whole login.
 #include "common/auth/keyrings.h"
 #include "common/rpc/conversation.h"
+#include "common/rpc/padding.h"
 
 using namespace lumeofs;
 
@@ -36,10 +37,12 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     Conversation& victim = listens ? listener : dialler;
     if (has_keys && (data[0] & 32) != 0) {
         for (int round = 0; round < 3; ++round) {
+            if (round == 2 && own.features != 0) dialler.push(padding_frame(0));
             LFS_ASSERT(feed(listener, said_by(dialler), &frames).is_ok());
             LFS_ASSERT(feed(dialler, said_by(listener), &frames).is_ok());
         }
         LFS_ASSERT(victim.is_open());
+        frames.clear();  // the listener's padding
         ignore(feed(victim, bytes, &frames), "it may answer an earlier frame all the same");
         victim.push({});
         said_by(victim);

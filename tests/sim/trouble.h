@@ -96,6 +96,7 @@ private:
     void lost_frames();
     void raft_frames();
     void slow_links();
+    void black_hole();
     void slow_disk();
     void slow_processor();
     void wall_clock();

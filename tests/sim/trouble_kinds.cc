@@ -74,6 +74,7 @@ const std::vector<Trouble::Row>& Trouble::kinds() {
         {"lost-frames", kUsual, true, &Trouble::lost_frames, 0},
         {"raft-frames", kUsual, true, &Trouble::raft_frames, 0},
         {"slow-links", kUsual, false, &Trouble::slow_links, 0},
+        {"black-hole", kAlone, false, &Trouble::black_hole, 0},
         {"slow-disk", kUsual, false, &Trouble::slow_disk, 0},
         {"slow-processor", kUsual, false, &Trouble::slow_processor, 0},
         {"wall-clock", kUsual, false, &Trouble::wall_clock, kWrongClock},
@@ -536,6 +537,24 @@ void Trouble::slow_links() {
             cluster_.network.slow(b, a, 0);
         });
     }
+}
+
+// One host loses its large packets, in one direction or both. From now on connections are padded.
+void Trouble::black_hole() {
+    cluster_.network.pads = true;
+    const ProcessId host = any().id;
+    const uint64_t directions = random_.between(1, 3);
+    const auto set = [this, host, directions](bool loses) {
+        for (auto& process : cluster_.processes()) {
+            if (!clients_too_ && !process->disk) continue;
+            if ((directions & 1) != 0)
+                cluster_.network.lose_large_packets(host, process->id, loses);
+            if ((directions & 2) != 0)
+                cluster_.network.lose_large_packets(process->id, host, loses);
+        }
+    };
+    set(true);
+    later(static_cast<Nanos>(random_.between(1, 60)) * kSecond, [set] { set(false); });
 }
 
 }  // namespace lumeofs::sim

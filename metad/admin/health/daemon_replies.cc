@@ -103,6 +103,7 @@ DaemonStatus parse_daemon_status(const Json& json) {
     status.certificate_expiry =
         kSecond * static_cast<Nanos>(std::min<uint64_t>(json["certificate_expiry_seconds"].number(),
                                                         INT64_MAX / kSecond));
+    for (const Json& host : json["black_holes"].items()) status.black_holes.push_back(host.text());
     status.stalling = json["stalling"].text();
     status.repaired_blocks = json["repaired_blocks"].number();
     status.backup_trouble = text_unless_null(json["backup"]["trouble"]);

@@ -70,6 +70,7 @@ struct DaemonStatus {
     Nanos certificate_expiry = 0;  // 0: no HTTPS
     bool is_open = false, debug_log = false;
     std::map<std::string, Setting, std::less<>> settings;
+    std::vector<std::string> black_holes;  // hosts
     double io_latency_ms = 0;
     std::string stalling;
 

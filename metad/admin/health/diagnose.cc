@@ -511,6 +511,7 @@ std::vector<Problem> find_problems(const Facts& facts) {
     diagnose_quotas(facts, found);
     diagnose_deleted_data(facts, found);
     diagnose_cluster_time(facts, found);
+    diagnose_black_holes(facts, found);
     diagnose_snapshots(facts, found);
     diagnose_changes(facts.changes, found);
     const auto leader = facts.seen.find(metad_name(facts.group.leader));

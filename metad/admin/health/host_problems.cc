@@ -46,4 +46,25 @@ void diagnose_cluster_time(const Facts& facts, std::vector<Problem>& found) {
                                  outlook)});
 }
 
+// One faulty host or switch shows on many paths, so they are one problem.
+void diagnose_black_holes(const Facts& facts, std::vector<Problem>& found) {
+    constexpr size_t kPathsNamed = 3;
+    std::vector<std::string> paths;
+    for (const auto& [name, seen] : facts.seen) {
+        if (!seen.fresh) continue;
+        for (const std::string& host : seen.status.black_holes)
+            paths.push_back(fmt::format("{} and {}", host, name));
+    }
+    const size_t count = paths.size();
+    if (count == 0) return;
+    paths.resize(std::min(count, kPathsNamed));
+    Problem problem{"MTU_BLACK_HOLE",
+                    "",
+                    fmt::format("full-size packets get lost between {}", fmt::join(paths, ", "))};
+    if (count > kPathsNamed)
+        problem.title += ", and on " + count_text(count - kPathsNamed, "other path");
+    problem.count = count;
+    found.push_back(std::move(problem));
+}
+
 }  // namespace lumeofs::metad

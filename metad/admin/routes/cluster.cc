@@ -211,7 +211,7 @@ void own_status(Here& here, const ApiRequest&, const ApiDone& done) {
     const Histogram syncs = here.consensus.figures().syncs.times.lately(here.loop.now());
     const bool is_apart = here.state.is_bootstrapped() && !here.consensus.leader();
     done({200,
-          process_json(metad_name(here.self()), here.loop, here.http)
+          process_json(metad_name(here.self()), here.loop, here.transport, here.http)
               .merge({{"role", "metad"},
                       {"io_latency_ms", as_ms(syncs.quantile(0.99))},
                       {"backup", own_backups(here)},

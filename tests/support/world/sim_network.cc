@@ -6,6 +6,8 @@
 
 #include "common/base/assert.h"
 #include "common/rpc/keepalive.h"
+#include "common/rpc/padding.h"
+#include "common/rpc/path_mtu.h"
 #include "common/wire/frame.h"
 #include "common/wire/method.h"
 
@@ -14,6 +16,8 @@ namespace lumeofs::sim {
 namespace {
 
 constexpr uint64_t kBytesPerMicro = 1'000;  // 1 GB/s
+constexpr size_t kFullSegmentBytes = 1'448;
+constexpr size_t kBlackHolePassesBytes = 1'200;
 using Done = std::function<void(Result<std::shared_ptr<Link>>)>;
 
 }  // namespace
@@ -27,6 +31,7 @@ struct SimNetwork::Side {
     ProcessId other_process = 0;
     Hello peer;
     std::string peer_address;
+    size_t segment_bytes = kFullSegmentBytes;
     std::shared_ptr<LinkEvents> events;
     bool closed = false;  // no more frames in or out
     bool told = false;    // on_closed is on its way
@@ -47,6 +52,7 @@ struct SimNetwork::Port {
     std::function<Hello()> hello;
     std::function<Status(const Hello&)> check;
     std::function<void(std::shared_ptr<Link>)> on_link;
+    std::function<void(const Hello&, const std::string& origin)> on_caller;
     bool open = true;
 };
 
@@ -74,6 +80,7 @@ public:
         auto other = side_->other.lock();
         return side_->taken + (other ? other->transmitted : 0);
     }
+    size_t segment_bytes() const override { return side_->segment_bytes; }
     void close() override {
         if (std::exchange(closing_, true)) return;
         side_->network.close_both(side_, "the peer closed the connection");
@@ -96,6 +103,10 @@ private:
     bool closing_ = false;
 };
 
+static std::shared_ptr<Link> link_of(std::shared_ptr<SimNetwork::Side> side) {
+    return std::make_shared<SimLink>(std::move(side));
+}
+
 class SimListener final : public Listener {
 public:
     SimListener(SimNetwork& network, std::shared_ptr<SimNetwork::Port> port, std::string address)
@@ -116,25 +127,33 @@ private:
 class SimTransport final : public Transport {
 public:
     SimTransport(SimNetwork& network, ProcessId process, Loop& loop)
-        : network_(network), process_(process), loop_(loop) {}
+        : network_(network),
+          process_(process),
+          loop_(loop),
+          paths_(loop, std::bind_front(&SimTransport::dial, this)) {}
     void connect(const std::string& address,
                  const Hello& hello,
                  Nanos deadline,
                  Done done) override {
-        network_.dial(process_,
-                      loop_,
-                      address,
-                      network_.as_said_by(process_, hello),
-                      deadline,
-                      std::move(done));
+        if (network_.pads) return paths_.connect(address, hello, deadline, std::move(done));
+        dial({address, hello, deadline}, std::move(done));
     }
+    bool awaits_padding(const std::string& address) const override {
+        return paths_.awaits_padding(address);
+    }
+    std::vector<std::string> black_holes() const override { return paths_.black_holes(); }
     Result<std::unique_ptr<Listener>> listen(
         const std::string& address,
         std::function<Hello()> hello,
         std::function<Status(const Hello&)> check,
         std::function<void(std::shared_ptr<Link>)> on_link) override {
-        auto port = std::make_shared<SimNetwork::Port>(SimNetwork::Port{
-            process_, &loop_, std::move(hello), std::move(check), std::move(on_link), true});
+        auto port = std::make_shared<SimNetwork::Port>(
+            SimNetwork::Port{process_,
+                             &loop_,
+                             std::move(hello),
+                             std::move(check),
+                             std::move(on_link),
+                             lifetime_.guard(std::bind_front(&PathMtu::note_caller, &paths_))});
         if (!network_.ports_.emplace(address, port).second) {
             return Status(Errc::exist, address + " is in use");
         }
@@ -142,9 +161,21 @@ public:
     }
 
 private:
+    void dial(const PathMtu::Attempt& attempt, Done done) {
+        network_.dial(process_,
+                      loop_,
+                      attempt.address,
+                      network_.as_said_by(process_, attempt.hello),
+                      attempt.deadline,
+                      attempt.segment_bytes,
+                      std::move(done));
+    }
+
     SimNetwork& network_;
     const ProcessId process_;
     Loop& loop_;
+    PathMtu paths_;
+    Lifetime lifetime_;
 };
 
 SimNetwork::~SimNetwork() = default;
@@ -161,6 +192,17 @@ Nanos SimNetwork::latency() {
         delay += static_cast<Nanos>(random_.below(static_cast<uint64_t>(faults.spike_max)));
     }
     return delay;
+}
+
+Nanos SimNetwork::slowness(ProcessId from, ProcessId to) const {
+    const auto found = slow_.find({from, to});
+    return found == slow_.end() ? 0 : found->second;
+}
+
+bool SimNetwork::passes(const Side& to, uint64_t bytes) const {
+    if (is_blocked(to.other_process, to.process)) return false;
+    return std::min<uint64_t>(bytes, to.segment_bytes) <= kBlackHolePassesBytes ||
+           !black_holes_.contains({to.other_process, to.process});
 }
 
 void SimNetwork::remember(const SidePtr& a, const SidePtr& b) {
@@ -182,9 +224,7 @@ void SimNetwork::send(const SidePtr& from, const SidePtr& to, Frame frame, uint6
         return close_both(from, "a frame was lost");
     }
     Nanos when = world_.now() + latency() + static_cast<Nanos>(bytes * 1000 / kBytesPerMicro);
-    if (auto found = slow_.find({from->process, to->process}); found != slow_.end()) {
-        when += found->second;
-    }
+    when += slowness(from->process, to->process);
     if (fate.late > 0) return deliver(to, when + fate.late, std::move(frame), bytes);
     if (raft) {
         if (random_.below(1000) < faults.raft_lost_per_1k) {
@@ -241,9 +281,7 @@ void SimNetwork::transmit(const SidePtr& to) {
 
 void SimNetwork::arrive(const SidePtr& to, Frame frame, uint64_t bytes) {
     if (to->closed) return;
-    if (to->held.empty() && !is_blocked(to->other_process, to->process)) {
-        return hand_over(to, std::move(frame), bytes);
-    }
+    if (to->held.empty() && passes(*to, bytes)) return hand_over(to, std::move(frame), bytes);
     to->held.emplace_back(std::move(frame), bytes);
     if (to->stall_event != 0) return;
     to->stall_event = world_.at(world_.now() + kSendStall, [this, to] {
@@ -253,6 +291,9 @@ void SimNetwork::arrive(const SidePtr& to, Frame frame, uint64_t bytes) {
         to->held.clear();
         to->close_when_free = true;
         if (auto from = to->other.lock()) close_side(from, "the peer takes nothing");
+        // A black hole lets the reset through.
+        if (black_holes_.contains({to->other_process, to->process}) && passes(*to, 0))
+            close_side(to, "the peer gave up");
     });
 }
 
@@ -298,11 +339,20 @@ void SimNetwork::close_both(const SidePtr& side, const std::string& why) {
 }
 
 void SimNetwork::unblock(ProcessId from, ProcessId to) {
-    if (blocked_.erase({from, to}) == 0) return;
+    if (blocked_.erase({from, to}) != 0) resume(from, to);
+}
+
+void SimNetwork::lose_large_packets(ProcessId from, ProcessId to, bool loses) {
+    LFS_ASSERT(pads);
+    if (loses) black_holes_.insert({from, to});
+    if (!loses && black_holes_.erase({from, to}) != 0 && !is_blocked(from, to)) resume(from, to);
+}
+
+void SimNetwork::resume(ProcessId from, ProcessId to) {
     for (size_t i = 0; i < sides_.size(); ++i) {
         auto side = sides_[i].lock();
         if (!side || side->process != to || side->other_process != from || side->closed) continue;
-        while (!side->held.empty()) {
+        while (!side->held.empty() && passes(*side, side->held.front().second)) {
             auto [frame, bytes] = std::move(side->held.front());
             side->held.pop_front();
             hand_over(side, std::move(frame), bytes);
@@ -313,6 +363,7 @@ void SimNetwork::unblock(ProcessId from, ProcessId to) {
 
 void SimNetwork::heal() {
     slow_.clear();
+    for (const auto& [from, to] : std::set(black_holes_)) lose_large_packets(from, to, false);
     while (!blocked_.empty()) {
         const auto way = *blocked_.begin();
         unblock(way.first, way.second);
@@ -387,11 +438,32 @@ Status SimNetwork::let_in(ProcessId listener,
     return admitted.is_ok() ? admitted : Status(Errc::acces, admitted.text());
 }
 
+// The timer holds the link until the dialler's padding has come.
+void SimNetwork::accept(const SidePtr& near,
+                        const std::shared_ptr<Port>& port,
+                        const std::function<Status()>& admit) {
+    if ((near->peer.features & kPadding) == 0) return port->on_link(link_of(near));
+    const auto held = std::make_shared<std::shared_ptr<Link>>(link_of(near));
+    LinkEvents events;
+    events.on_frame = [weak = std::weak_ptr(held), port, admit](const Frame& first) {
+        const auto still = weak.lock();
+        if (!still || !*still) return;
+        LFS_ASSERT(first.method == kPaddingMethod);
+        const std::shared_ptr<Link> link = std::exchange(*still, nullptr);
+        if (!port->open || !admit().is_ok()) return;
+        link->send(padding_frame(link->segment_bytes()));
+        port->on_link(link);
+    };
+    (*held)->set_events(std::move(events));
+    near->loop->after(kHandshakeTimeout, [held] {});
+}
+
 void SimNetwork::dial(ProcessId from,
                       Loop& loop,
                       const std::string& address,
                       Hello hello,
                       Nanos deadline,
+                      int segment_bytes,
                       Done done) {
     const std::optional<auth::Pass> pass = log_in(from, address, &hello);
     std::string origin =
@@ -399,6 +471,7 @@ void SimNetwork::dial(ProcessId from,
     if (origins.contains(from)) origin = origins.at(from);
     // Held by the dialler's side, so that nothing is called in a process that has died.
     auto far = std::make_shared<Side>(*this, from, loop);
+    if (segment_bytes != 0) far->segment_bytes = static_cast<size_t>(segment_bytes);
     auto over = std::make_shared<bool>(false);
     auto fail = [far, over, done](const Status& status) {
         if (far->loop == nullptr || std::exchange(*over, true)) return;
@@ -407,7 +480,8 @@ void SimNetwork::dial(ProcessId from,
     sides_.push_back(far);
     auto found = ports_.find(address);
     const ProcessId target = found == ports_.end() ? 0 : found->second->process;
-    const Nanos there = world_.now() + latency();
+    const Nanos round_trip = pads ? slowness(from, target) + slowness(target, from) : 0;
+    const Nanos there = world_.now() + latency() + round_trip;
     const Nanos left = std::max<Nanos>(0, deadline - loop.now());
     world_.at(world_.now() + left,
               [fail, address] { fail(Status(Errc::timeout, "no answer from " + address)); });
@@ -424,9 +498,13 @@ void SimNetwork::dial(ProcessId from,
                 return fail(Status(Errc::disconnected, "nobody listens on " + address));
             }
             const Hello own = as_said_by(listening->process, listening->hello());
-            Status status = check_hello(own, hello);
-            if (status.is_ok()) status = let_in(listening->process, own, hello, pass, origin);
-            if (status.is_ok() && listening->check) status = listening->check(hello);
+            const auto admit = [=, this]() -> Status {
+                LFS_TRY(check_hello(own, hello));
+                LFS_TRY(let_in(listening->process, own, hello, pass, origin));
+                listening->on_caller(hello, origin);
+                return listening->check ? listening->check(hello) : ok_status();
+            };
+            const Status status = admit();
             if (!status.is_ok()) return fail(status.with_context("refused by " + address));
             *over = true;
             auto near = std::make_shared<Side>(*this, listening->process, *listening->loop);
@@ -438,15 +516,14 @@ void SimNetwork::dial(ProcessId from,
             far->peer_address = address;
             far->other = near;
             far->other_process = listening->process;
+            near->segment_bytes = far->segment_bytes;
             remember(near, far);
             far->next_arrival = world_.now() + latency();
             world_.at(far->next_arrival, [far, near, done] {
                 if (far->loop == nullptr) return;
-                far->loop->post([far, near, done] {
-                    done(std::shared_ptr<Link>(std::make_shared<SimLink>(far)));
-                });
+                far->loop->post([far, near, done] { done(link_of(far)); });
             });
-            listening->on_link(std::make_shared<SimLink>(near));
+            accept(near, listening, admit);
         });
     });
 }

@@ -7,6 +7,9 @@
 // dead machine's links end late or when it is back, a dead process' at once. Frames that were
 // "dropped" end their link. Raft pushes between metads may besides be lost, repeated and reordered
 // one by one (adversarial mode): Raft promises to bear that.
+//
+// With `pads`, connections open as those of TCP do, through common/rpc/path_mtu.h. A black hole
+// holds up the first large frame of a link with full-size segments, and all frames behind it.
 // single-thread: the simulation.
 #pragma once
 
@@ -55,6 +58,7 @@ public:
     std::unique_ptr<Transport> transport(ProcessId process, Loop& loop);
 
     NetworkFaults faults;
+    bool pads = false;  // once set, it must stay so
     // These processes are of the next release: they offer one more revision of the protocol.
     std::set<ProcessId> newer;
     // Of each process, in a cluster with keys. Secrets are compared, and nothing is encrypted.
@@ -65,6 +69,8 @@ public:
     void block(ProcessId from, ProcessId to) { blocked_.insert({from, to}); }
     void unblock(ProcessId from, ProcessId to);
     bool is_blocked(ProcessId from, ProcessId to) const { return blocked_.contains({from, to}); }
+    // An MTU black hole in one direction. Requires: pads.
+    void lose_large_packets(ProcessId from, ProcessId to, bool loses = true);
     // Every frame takes so much longer on this way; 0: no more.
     void slow(ProcessId from, ProcessId to, Nanos delay) { slow_[{from, to}] = delay; }
     // Gives each process an interface of this rate in each direction, which its links share
@@ -92,6 +98,12 @@ private:
                   const std::optional<auth::Pass>& pass,
                   const std::string& from);
     Nanos latency();
+    Nanos slowness(ProcessId from, ProcessId to) const;
+    bool passes(const Side& to, uint64_t bytes) const;
+    void resume(ProcessId from, ProcessId to);
+    void accept(const SidePtr& near,
+                const std::shared_ptr<Port>& port,
+                const std::function<Status()>& admit);
     void send(const SidePtr& from, const SidePtr& to, Frame frame, uint64_t bytes);
     void deliver(const SidePtr& to, Nanos when, Frame frame, uint64_t bytes);
     void transmit(const SidePtr& to);
@@ -105,11 +117,13 @@ private:
               const std::string& address,
               Hello hello,
               Nanos deadline,
+              int segment_bytes,
               std::function<void(Result<std::shared_ptr<Link>>)> done);
 
     World& world_;
     Prng random_;
     std::set<std::pair<ProcessId, ProcessId>> blocked_;
+    std::set<std::pair<ProcessId, ProcessId>> black_holes_;
     std::map<std::pair<ProcessId, ProcessId>, Nanos> slow_;
     std::map<std::string, std::shared_ptr<Port>> ports_;
     std::vector<std::weak_ptr<Side>> sides_;                    // in order of making

@@ -45,6 +45,25 @@ TEST_CASE("a chunkd that only sends heartbeats does not count") {
     CHECK(site.eventually([&] { return site.may_stop("chunkd-12"); }));
 }
 
+TEST_CASE("a mount works across an MTU black hole, which the status shows while it lasts") {
+    Site site(3, 3);
+    site.network.pads = true;
+    const sim::ProcessId client = site.last_client + 1, leader = site.leader() + 1;
+    site.network.origins[client] = "10.0.0.9:1";
+    std::pair way(client, leader);
+    SUBCASE("towards the leader") {}
+    SUBCASE("from the leader") { way = {leader, client}; }
+    SUBCASE("from a chunkd") { way = {site.servers().chunkd(0).id, client}; }
+    site.network.lose_large_packets(way.first, way.second);
+    const auto mount = site.mount();
+    mount->written("file", Bytes(100'000));
+    REQUIRE(site.eventually([&] { return site.reports("MTU_BLACK_HOLE"); }));
+    CHECK(site.reports("between 10.0.0.9 and "));
+    site.network.heal();
+    site.run_for(90 * kSecond);
+    CHECK(!site.reports("MTU_BLACK_HOLE"));
+}
+
 TEST_CASE("a new leader does not count a chunkd before it has reached it") {
     Site site(3, 3);
     site.change_leader();

@@ -6,6 +6,7 @@
 #include <cstdlib>
 
 #include "common/auth/proof.h"
+#include "common/rpc/padding.h"
 #include "tests/unit/common/rpc/meddler.h"
 #include "tests/unit/common/rpc/rpc_fixture.h"
 
@@ -107,45 +108,26 @@ Hello padded(Hello hello) {
     return hello;
 }
 
-TEST_CASE("padding: neither side opens before a full-size packet has reached it") {
+TEST_CASE("padding: a listener opens when it has come, and answers with one segment") {
+    constexpr size_t kSegmentBytes = 1'448;
     for (const bool has_keys : {false, true}) {
         CAPTURE(has_keys);
         Call call(padded(kClient),
                   has_keys ? std::optional(pass_of(kClient)) : std::nullopt,
-                  has_keys ? cluster_keys() : nullptr,
-                  padded(hello_of(Role::metad)));
-        for (int round = 0; round < (has_keys ? 2 : 1); ++round) {
-            call.listener.hear(call.dialler.say());
-            call.dialler.hear(call.listener.say());
-        }
-        const auto pass = [](Party& from, Party& to, size_t frames) {
-            const Bytes said = from.say();
-            REQUIRE(said.size() > kPaddingBytes);
-            to.hear(View(said).first(kPaddingBytes));
-            CHECK_FALSE(to.speaker.is_open());
-            to.hear(View(said).subspan(kPaddingBytes));
-            CHECK(to.status.is_ok());
-            CHECK(to.speaker.is_open());
-            REQUIRE(to.frames.size() == frames);
-        };
-        pass(call.dialler, call.listener, 0);
-        Frame early;
-        early.method = 7;
-        call.listener.speaker.push(early);
-        pass(call.listener, call.dialler, 1);
-        CHECK(call.dialler.frames[0].method == 7);
-    }
-}
-
-TEST_CASE("padding: there is none unless both sides know it") {
-    const Hello metad = hello_of(Role::metad);
-    for (const auto& [caller, own] :
-         {std::pair(padded(kClient), metad), {kClient, padded(metad)}}) {
-        Call call(caller, pass_of(kClient), cluster_keys(), own);
+                  has_keys ? cluster_keys() : nullptr);
         REQUIRE(call.talk().is_ok());
-        CHECK(call.dialler.speaker.is_open());
+        call.listener.speaker.set_segment_bytes(kSegmentBytes);
+        call.dialler.speaker.push(padding_frame(0));
+        const Bytes said = call.dialler.say();
+        call.listener.hear(View(said).first(said.size() - 1));
+        CHECK_FALSE(call.listener.speaker.is_open());
+        call.listener.hear(View(said).last(1));
         CHECK(call.listener.speaker.is_open());
-        CHECK(call.dialler.say().empty());
+        CHECK(call.listener.frames.empty());
+        call.dialler.hear(call.listener.say());
+        REQUIRE(call.dialler.frames.size() == 1);
+        CHECK(call.dialler.frames[0].method == kPaddingMethod);
+        CHECK(call.dialler.frames[0].body.size() == kSegmentBytes);
     }
 }
 
@@ -153,27 +135,49 @@ TEST_CASE("padding: a caller that is no longer welcome stays out") {
     Status verdict;
     const auto check = [&verdict](const Hello&) { return verdict; };
     Party dialler{Conversation(padded(kClient), std::nullopt)};
-    Party listener{Conversation({padded(hello_of(Role::metad)), "", nullptr, check, {}})};
+    Party listener{Conversation({hello_of(Role::metad), "", nullptr, check, {}})};
     listener.hear(dialler.say());
     dialler.hear(listener.say());
     verdict = Status(Errc::acces);
+    dialler.speaker.push(padding_frame(0));
     listener.hear(dialler.say());
     CHECK(listener.status.code() == Errc::acces);
     CHECK_FALSE(listener.speaker.is_open());
 }
 
-TEST_CASE("padding: a relay that announces it without knowing it loses no frame") {
-    for (const size_t bytes : {size_t{1}, kPaddingBytes, 4 * kPaddingBytes}) {
-        Party listener{Conversation({padded(hello_of(Role::metad)), "", nullptr, {}, {}})};
-        listener.hear(encode_hello(padded(kClient)));
-        Frame first;
-        first.body.resize(bytes);
-        listener.hear(encode_frame_header(first));
-        listener.hear(View(first.body).first(bytes - 1));
-        listener.hear(View(first.body).last(1));
-        CHECK(listener.speaker.is_open());
-        CHECK(listener.frames.size() == 1);
-        CHECK(listener.say().size() == kMaxHelloBytes);
+TEST_CASE("padding: a caller that sends something else, or too much, stays out") {
+    Frame first = padding_frame(1);
+    SUBCASE("another method") { first.method = 7; }
+    SUBCASE("too much") { first.body.resize(8 * kMaxPaddingBytes); }
+    Call call(padded(kClient), std::nullopt, nullptr);
+    REQUIRE(call.talk().is_ok());
+    call.dialler.speaker.push(first);
+    call.listener.hear(call.dialler.say());
+    CHECK(call.listener.status.code() == Errc::protocol);
+    CHECK_FALSE(call.listener.speaker.is_open());
+}
+
+TEST_CASE("releases: either side accepts 0.4.0, and refuses an older one with the remedy") {
+    const auto of_revision_1 = [](Hello hello) {
+        hello.protocol_revision = 1;
+        return hello;
+    };
+    const Hello metad = hello_of(Role::metad);
+    for (const bool has_keys : {false, true}) {
+        CAPTURE(has_keys);
+        const auto outcome = [has_keys](const Hello& caller, const Hello& own) {
+            Call call(caller,
+                      has_keys ? std::optional(pass_of(kClient)) : std::nullopt,
+                      has_keys ? cluster_keys() : nullptr,
+                      own);
+            const Status answer = call.talk(), verdict = call.listener.speaker.last_word();
+            return std::string(has_keys || verdict.is_ok() ? answer.text() : verdict.text());
+        };
+        constexpr std::string_view kRemedy = "upgrade that program to 0.4.0 or later";
+        CHECK(outcome(padded(of_revision_1(kClient)), metad) == "");
+        CHECK(outcome(kClient, padded(of_revision_1(metad))) == "");
+        CHECK(outcome(of_revision_1(kClient), metad).ends_with(kRemedy));
+        CHECK(outcome(kClient, of_revision_1(metad)).ends_with(kRemedy));
     }
 }
 

@@ -19,7 +19,7 @@
 
 #include "common/base/prng.h"
 #include "common/rpc/connector.h"
-#include "common/rpc/conversation.h"
+#include "common/rpc/padding.h"
 #include "common/wire/frame.h"
 #include "tests/unit/common/rpc/raw_client.h"
 #include "tests/unit/common/rpc/rpc_fixture.h"
@@ -64,15 +64,24 @@ TEST_CASE("a connection whose padding gets no answer gives way to one with small
     REQUIRE(listen(door, 2) == 0);
     REQUIRE(getsockname(door, reinterpret_cast<sockaddr*>(&address), &size) == 0);
     int callers[2] = {-1, -1}, segment_bytes[2] = {};
+    int64_t padding_bytes = 0;
     std::jthread server([&] {
         for (const int i : {0, 1}) {
             callers[i] = accept4(door, nullptr, nullptr, SOCK_CLOEXEC);
             socklen_t room = sizeof(int);
             getsockopt(callers[i], IPPROTO_TCP, TCP_MAXSEG, &segment_bytes[i], &room);
-            Hello own = hello_of(Role::metad);
-            own.features = i == 0 ? kPadding : 0;
-            send(callers[i], encode_hello(own).data(), kMaxHelloBytes, MSG_NOSIGNAL);
+            send(callers[i],
+                 encode_hello(hello_of(Role::metad)).data(),
+                 kMaxHelloBytes,
+                 MSG_NOSIGNAL);
         }
+        Bytes heard(kMaxHelloBytes + kFrameHeaderBytes);
+        recv(callers[1], heard.data(), heard.size(), MSG_WAITALL);
+        const auto padding = decode_frame_header(View(heard).subspan(kMaxHelloBytes));
+        padding_bytes = padding.is_ok() ? padding->body_bytes : 0;
+        const auto answer =
+            encode_frame_header({.method = kPaddingMethod, .body = {}, .payload = {}});
+        send(callers[1], answer.data(), answer.size(), MSG_NOSIGNAL);
     });
     Lines lines;
     Pair pair(Kind::nng);
@@ -82,7 +91,8 @@ TEST_CASE("a connection whose padding gets no answer gives way to one with small
     pair.end();
     CHECK(segment_bytes[0] > 1500);
     CHECK(segment_bytes[1] <= 1024);
-    CHECK(lines.has("check the MTU"));
+    CHECK(padding_bytes == segment_bytes[1]);
+    CHECK(!lines.has("check the MTU"));  // one loss confirms nothing
     for (const int fd : {door, callers[0], callers[1]}) close(fd);
 }
 
@@ -285,12 +295,39 @@ TEST_CASE("another revision and the server's own refusal reach the dialler") {
     pair.serve(std::move(events));
     CHECK(pair.connect(hello_of(Role::admin)).code() == Errc::fenced);
     Hello newer = hello_of(Role::client);
-    newer.protocol_revision = 3;  // and can still speak ours
+    newer.protocol_revision = kProtocolRevision + 1;  // and can still speak ours
     CHECK(pair.connect(newer).is_ok());
-    newer.oldest_revision = 2;
+    newer.oldest_revision = newer.protocol_revision;
     CHECK(pair.connect(newer).code() == Errc::protocol);
     check_alive(pair);
     pair.end();
+}
+
+TEST_CASE("a caller of 0.4.0 gets in, and an older one is refused with the remedy") {
+    Pair pair(Kind::nng);
+    Lines lines;
+    pair.serve(echo());
+    Hello hello = hello_of(Role::client);
+    hello.protocol_revision = 1;
+    RawClient older(pair.listening);
+    CHECK(older.introduce(hello).refusal == Errc::protocol);
+    CHECK(as_text(older.hear(400)).ends_with("upgrade that program to 0.4.0 or later"));
+
+    hello.features = kPadding;
+    RawClient previous(pair.listening);
+    const HelloMessage answer = previous.introduce(hello);
+    CHECK(answer.refusal == Errc::ok);
+    CHECK(answer.hello.oldest_revision == 1);
+    CHECK(answer.hello.features == kPadding);
+    const Frame padding = padding_frame(kMaxPaddingBytes);
+    previous.say(encode_frame_header(padding));
+    previous.say(padding.body);
+    const Bytes header = previous.hear(kFrameHeaderBytes);
+    REQUIRE(header.size() == kFrameHeaderBytes);
+    CHECK(get_le<uint16_t>(&header[4]) == 1);  // it reads no other revision
+    CHECK(decode_frame_header(header)->frame.method == kPaddingMethod);
+    pair.end();
+    CHECK(lines.has("is older than release 0.4.0: upgrade that program"));
 }
 
 TEST_CASE("a slow hello is given up, and the server goes on meanwhile") {
@@ -534,7 +571,7 @@ struct BareLink {
 
 TEST_CASE("a paused link is not read, and who sends to it sees that it waits") {
     constexpr uint64_t kFrames = 600, kBytes = 64 << 10;
-    for (Kind kind : {Kind::nng, Kind::nng_waits}) {
+    for (Kind kind : {Kind::nng, Kind::plain}) {
         CAPTURE(name_of(kind));
         uint64_t came = 0;
         Count all, waited;
@@ -577,7 +614,7 @@ TEST_CASE("small and bulk frames keep their order and bytes, in both directions 
         Prng dice(number);
         return bytes.slice(dice.below(1 << 20), dice.below(dice.chance(1, 3) ? 1 << 20 : 5'000));
     };
-    for (Kind kind : {Kind::nng, Kind::sealed}) {
+    for (Kind kind : {Kind::nng, Kind::sealed, Kind::sealed_plain}) {
         CAPTURE(name_of(kind));
         Count all;
         const auto expect = [&] {

@@ -77,11 +77,11 @@ inline std::shared_ptr<auth::ClusterKeys> cluster_keys(uint8_t which = 1) {
     return std::make_shared<auth::ClusterKeys>(auth::Tokens{{Role::metad, 0, 1, 77, 1, secret}});
 }
 
-// nng_waits: without the loop's own reading, as where the descriptor is not known.
+// plain: connects as the child of a fork does, without NNG.
 // sealed: NNG with keys; both sides have that of the cluster.
-enum class Kind { nng, nng_waits, inproc, sealed, sealed_waits };
+enum class Kind { nng, plain, inproc, sealed, sealed_plain };
 inline std::string name_of(Kind kind) {
-    constexpr const char* kNames[] = {"nng", "nng_waits", "inproc", "sealed", "sealed_waits"};
+    constexpr const char* kNames[] = {"nng", "plain", "inproc", "sealed", "sealed_plain"};
     return kNames[static_cast<size_t>(kind)];
 }
 
@@ -91,9 +91,10 @@ struct Program {
             transport = std::make_unique<InprocTransport>(loop, network);
             return;
         }
-        const bool loop_reads = kind == Kind::nng || kind == Kind::sealed;
-        transport = std::make_unique<NngTransport>(loop, kHandshakeTimeout, loop_reads);
-        if (kind == Kind::sealed || kind == Kind::sealed_waits) use_keys(cluster_keys());
+        auto tcp = std::make_unique<NngTransport>(loop);
+        if (kind == Kind::plain || kind == Kind::sealed_plain) tcp->avoid_nng();
+        transport = std::move(tcp);
+        if (kind == Kind::sealed || kind == Kind::sealed_plain) use_keys(cluster_keys());
     }
     void use_keys(std::shared_ptr<auth::Keys> keys) {
         static_cast<NngTransport&>(*transport).use_keys(std::move(keys));
@@ -178,7 +179,7 @@ struct Pair {
 // Runs `test` over both transports, in each of their manners.
 template <typename Test>
 void over_both(Test test) {
-    for (Kind kind : {Kind::nng, Kind::nng_waits, Kind::inproc, Kind::sealed, Kind::sealed_waits}) {
+    for (Kind kind : {Kind::nng, Kind::plain, Kind::inproc, Kind::sealed, Kind::sealed_plain}) {
         CAPTURE(name_of(kind));
         Pair pair(kind);
         test(pair);

@@ -18,12 +18,11 @@ void while_not_polling(Program& program, const Task& task) {
 
 TEST_CASE("short read: the last frames and the hang-up share one event") {
     int frames = 1;
-    bool avoids_nng = false;
+    Kind kind = Kind::sealed;
     SUBCASE("one frame") {}
     SUBCASE("several reads") { frames = 200; }
-    SUBCASE("a plain socket") { avoids_nng = true; }
-    Pair pair(Kind::sealed);
-    if (avoids_nng) static_cast<NngTransport&>(*pair.client.transport).avoid_nng();
+    SUBCASE("a plain socket") { kind = Kind::sealed_plain; }
+    Pair pair(kind);
     RpcPeer* accepted = nullptr;
     Count pushes, closed, gone;
     RpcServerEvents events = echo(nullptr, &gone);

@@ -58,8 +58,9 @@ TEST_CASE("a hello comes through as it was") {
 TEST_CASE("the bytes of a hello are those of the format") {
     auto bytes = encode_hello(hello_of(Role::metad, 0x1122334455667788));
     CHECK(as_text(View(bytes).first(8)) == "LUMEOFS\n");
-    CHECK(bytes[8] == 1);
+    CHECK(bytes[8] == 2);
     CHECK(bytes[10] == 1);
+    CHECK(bytes[14] == 1);
     CHECK(bytes[16] == 7);
     CHECK(bytes[24] == 3);
     CHECK(bytes[32] == 0x88);
@@ -84,11 +85,11 @@ TEST_CASE("hellos that do not fit") {
          "does not speak"},
         {"revisions",
          [](HelloBytes& b) {
-             b[14] = 2;  // the oldest is newer than the newest
+             b[14] = 3;  // the oldest is newer than the newest
              reseal(b);
          },
          Errc::protocol,
-         "protocol revisions 2 to 1"},
+         "protocol revisions 3 to 2"},
         {"role 0",
          [](HelloBytes& b) {
              b[10] = 0;
@@ -197,7 +198,7 @@ TEST_CASE("frame headers that do not fit") {
     };
     const Row rows[] = {
         {"magic", [](FrameHeaderBytes& b) { b[3] = 'x'; }, "frame starts with 'LFSx'"},
-        {"revision", [](FrameHeaderBytes& b) { b[4] = 2; }, "revision 2"},
+        {"revision", [](FrameHeaderBytes& b) { b[4] = 3; }, "revision 3"},
         {"kind 0", [](FrameHeaderBytes& b) { b[6] = 0; }, "unknown kind 0"},
         {"kind 4", [](FrameHeaderBytes& b) { b[6] = 4; }, "unknown kind 4"},
         {"byte 7", [](FrameHeaderBytes& b) { b[7] = 1; }, "bits set"},

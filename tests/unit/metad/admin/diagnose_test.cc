@@ -137,6 +137,8 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
      [](Facts& f) {
          f.exports.displaced.push_back({{"::/0", "/a"}, "/b"});
      }},
+    {"MTU_BLACK_HOLE",
+     [](Facts& f) { set_in_status(f, "black_holes", std::vector<Json>{"10.0.0.9"}); }},
     {"HTTP_DOWN", [](Facts& f) { set_in_status(f, "http_trouble", "it has ended"); }},
     {"BACKUP_FAILED",
      [](Facts& f) {
