@@ -86,7 +86,7 @@ def campaign(site, reboots, power_offs):
     with hosts_with_fstab(site) as hosts:
         idle = hosts
         for turn in range(reboots + power_offs):
-            hosts[0].soon("lumeofs status", r"\Ahealthy.*\nmasters +3 of 3.*\ndatanodes +3 of 3")
+            hosts[0].soon("lumeofs status", r"\Ahealthy.*\nmetads +3 of 3.*\nchunkds +3 of 3")
             on_all(idle, lambda host: start_load(host, turn + hosts.index(host)))
             idle = [hosts[turn % 3]] if turn < reboots else hosts
             took.append(f"{restart(idle):.1f}")
