@@ -118,9 +118,7 @@ Result<ObjectInfo> Store::copy(ObjectReader& source,
     const Label label{Label::Kind::object, info.etag, headers, info.part_sizes};
     LFS_ASSIGN(KeyPath path, KeyPath::parse(connection_, bucket, key, visibility_));
     const auto& reader = static_cast<const VersionReader&>(source);
-    // The copy would be marked too, and so could not get its name.
-    if ((reader.lineage().back().flags & InodeFlags::kLostData) != 0)
-        return Status(Errc::io, "The source has lost data. Write it again, or touch it.");
+    LFS_TRY(reader.check_copyable());
     path.limit_to_readers_of(reader.lineage());
     LFS_ASSIGN(const std::unique_ptr<OpenFile> file, stage_object(path, info.size, condition));
     if (file) {

@@ -159,6 +159,7 @@ Result<std::unique_ptr<ObjectWriter>> Store::put_part(const UploadName& upload,
                                                       const ObjectReader* source) const {
     if (number < 1 || number > kPartsMax)
         return Status(Errc::inval, "A part number must be between 1 and 10000.");
+    if (source) LFS_TRY(static_cast<const VersionReader*>(source)->check_copyable());
     LFS_ASSIGN(const Upload found, Upload::find(connection_, upload));
     LFS_ASSIGN(const std::optional<uint32_t> widest_mode, limit_of_source(found, upload, source));
     if (!widest_mode) {  // the file of the slots may have more readers

@@ -5,6 +5,7 @@
 // Blocking; thread-compatible.
 #pragma once
 
+#include "common/base/inode_flags.h"
 #include "s3/store/key_path.h"
 #include "s3/store/store.h"
 
@@ -18,6 +19,11 @@ public:
     Result<client::ReadData> read(uint64_t offset, uint64_t length) override;
 
     const Lineage& lineage() const { return lineage_; }
+    // A copy would either lack the mark of lost data, or could not get its name.
+    Status check_copyable() const {
+        if ((lineage_.back().flags & InodeFlags::kLostData) == 0) return ok_status();
+        return Status(Errc::io, "The source has lost data. Write it again, or touch it.");
+    }
     // Requires: the object is larger than kInlineMax.
     Status copy_to(const OpenFile& target) const;
 

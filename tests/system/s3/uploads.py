@@ -92,3 +92,6 @@ def a_marked_file_is_not_copied_but_finished_parts_are(s):
     mark_as_lost(f"buckets/{s.key}")
     s.one.call("PUT", s.bucket + "/copy", headers={"x-amz-copy-source": s.key}, expect=[500])
     assert not (s.dir / "copy").exists()
+    upload = s.one.start_upload(s.bucket + "/copy")
+    s.one.call("PUT", f"{s.bucket}/copy", b"", {"partNumber": 1, "uploadId": upload},
+               headers={"x-amz-copy-source": s.key}, expect=[500])
