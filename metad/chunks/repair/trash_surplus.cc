@@ -76,13 +76,14 @@ void TrashSurplus::judge_versions(const TrashRow& newest, uint32_t count) {
         }
     }
     for (const auto& [uid, versions] : by_owner) {
-        Nanos longest = 0, last_birth = 0;  // of the later ones
+        Nanos longest = 0, second_longest = 0, last_birth = 0;  // of the later ones
         for (size_t i = 0; i + 1 < versions.size(); ++i) {
             const auto& [entry, file] = versions[i];
             const Nanos lifetime = lifetime_of(entry, file);
             const bool has_successor = last_birth > static_cast<Nanos>(entry.entry);
-            if (i >= kNewestVersionsKept && has_successor && lifetime <= 2 * longest)
+            if (i >= kNewestVersionsKept && has_successor && lifetime <= 2 * second_longest)
                 give_up(entry, file);
+            second_longest = std::max(second_longest, std::min(longest, lifetime));
             longest = std::max(longest, lifetime);
             last_birth = std::max(last_birth, file.btime_ns);
         }

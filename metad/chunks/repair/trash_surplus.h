@@ -3,8 +3,9 @@
 // keep replacing their files cannot fill it. A file's lifetime is from its creation to its removal.
 //
 //   Versions    Of one owner's entries for one path with a lifetime below an hour, the three newest
-//               and the oldest stay. So does one that lasted twice as long as each later one: a
-//               burst of replacements does not push out the file that it began with.
+//               and the oldest stay. So does one that lasted twice as long as all later ones but
+//               one: a burst of replacements does not push out the file that it began with, even
+//               if its last version stands for long.
 //               Files that existed side by side are not versions of each other, so an entry goes
 //               only if a later one was created after its removal.
 //               A surplus directory takes its contents along, except those that lasted an hour.

@@ -33,17 +33,21 @@ struct TrashCluster : SnapshotCluster {
     }
 };
 
-TEST_CASE_FIXTURE(TrashCluster, "trash: few versions of a path stay, and the one before a burst") {
+TEST_CASE_FIXTURE(TrashCluster, "trash: few versions of a path stay, and those before a burst") {
     Nanos interval = kMillisecond;
     SUBCASE("a journal") {}
     SUBCASE("a checkpoint") { interval = 2 * kSecond; }
     const InodeId first = save("/top/f", 0);
-    for (int i = 0; i < 5; ++i) save("/top/f", 30 * interval);
+    InodeId before;
+    for (int i = 0; i < 5; ++i) before = save("/top/f", 30 * interval);
     const InodeId precious = save("/top/f", 30 * interval);
     std::vector<InodeId> burst = {save("/top/f", 30 * interval)};
     for (int i = 0; i < 200; ++i) burst.push_back(save("/top/f", interval));
-    const std::vector<InodeId> kept = {first, precious, burst[197], burst[198], burst[199]};
+    const std::vector<InodeId> kept = {first, before, precious, burst[197], burst[198], burst[199]};
     CHECK(trash() == kept);
+    cluster.run_for(200 * interval);
+    remove_all({"/top/f"});
+    CHECK(trash() == std::vector{first, precious, burst[198], burst[199], burst[200]});
 }
 
 TEST_CASE_FIXTURE(TrashCluster, "trash: old files and other owners' files are no surplus") {
