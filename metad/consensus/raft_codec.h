@@ -43,7 +43,7 @@ struct Sender {
     Witnesses others = {};       // in introductions: what it remembers of the members' disks
     bool detached = false;       // in a volume: it knows no leader of group 0
     Addresses moved = {};        // in introductions: see PeerLinks::moved()
-    bool cannot_accept = false;  // see RaftDriver::set_can_accept()
+    bool cannot_accept = false;  // see RaftDriver::note_cannot_accept()
 };
 
 struct EncodedFrame {

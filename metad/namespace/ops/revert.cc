@@ -162,8 +162,10 @@ Reply revert_step(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, 
     if (has_tail) {
         cut_tail(ctx, to);
     } else if (offset < kDataReverted) {
+        const uint64_t old_size = to.size;
         offset = revert.revert_data(offset);
-        const bool is_mixed = offset < kDataReverted && ctx.rows_used() > 0;
+        const bool is_mixed =
+            offset < kDataReverted && (ctx.rows_used() > 0 || to.size != old_size);
         if (is_mixed && ctx.t.format().has(Feature::whole_rollbacks))
             to.flags |= InodeFlags::kDataPending;
     }

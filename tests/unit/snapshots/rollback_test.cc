@@ -382,7 +382,12 @@ TEST_CASE_FIXTURE(SnapshotCluster, "rollback: a mix of two versions is marked as
     const InodeId ino = a.ino("/top/image");
     const Survey then = b.survey("/top");
     snapshot("then");
-    make_image(a, 1);
+    SUBCASE("it was overwritten") { make_image(a, 1); }
+    SUBCASE("its end was cut off") {
+        SetAttrs shorter;
+        shorter.size = 290 * kChunkSize;
+        REQUIRE(a.set(ino, shorter).is_ok());
+    }
     REQUIRE(a.sync_all().is_ok());
     const auto is_marked = [&] {
         return (state().inode(ino)->flags & InodeFlags::kDataPending) != 0;
