@@ -3,6 +3,7 @@
 
 #include "common/auth/capability.h"
 #include "common/auth/derive.h"
+#include "common/base/cluster_time.h"
 #include "common/base/log.h"
 
 namespace lumeofs::chunkd {
@@ -17,13 +18,17 @@ Admission::~Admission() {
     if (keys_) keys_->gatekeeper = [](const auto&...) { return Status(Errc::shutting_down); };
 }
 
-// A ticket without an end is that of our own lumeofs-http.
+// A ticket without an end is that of our own lumeofs-http. One that was issued while the clock was
+// ahead would outlast the time for which a revoked key is barred, and so would a capability.
 Status Admission::admit(const Hello& caller) const {
     const Login& login = caller.login;
     if (barred_.contains(login.credential))
         return Status(Errc::acces, fmt::format("key {} is no longer valid", login.credential));
-    const bool is_late = login.valid_until != 0 && offsets_.contains(0) &&
-                         login.valid_until < auth::ticket_time(loop_.now() + offsets_.at(0));
+    if (login.valid_until == 0 || !offsets_.contains(0)) return {};
+    const Nanos now = loop_.now() + offsets_.at(0);
+    if (login.valid_until > auth::ticket_time(now + auth::kTicketLife + kClockErrorMax))
+        return Status(Errc::acces, "the ticket is from the future");
+    const bool is_late = login.valid_until < auth::ticket_time(now);
     return is_late ? Status(Errc::acces, "the ticket has expired") : Status();
 }
 
@@ -57,10 +62,12 @@ bool Admission::allows(const Hello& caller, const Use& use) {
     const auto offset = given ? offsets_.find(group_of(ChunkId{use.grant->chunk})) : offsets_.end();
     if (offset == offsets_.end()) return false;
     const uint64_t limit = use.writes ? given->write_limit : given->read_limit;
+    const Nanos now = loop_.now() + offset->second;
     return (is_chunkd || given->credential == caller.login.credential) &&
            !barred_.contains(given->credential) && given->writer == use.writer &&
            use.offset <= limit && use.length <= limit - use.offset && limit > 0 &&
-           loop_.now() + offset->second <= given->until_ns &&
+           now <= given->until_ns &&
+           given->until_ns <= now + auth::kCapabilityLife + kClockErrorMax &&
            (!use.grant->stripe || use.grant->stripe->chunk == use.grant->chunk) &&
            is_sealed(use.grant->chunk, *given);
 }

@@ -62,8 +62,10 @@ void ChunkReplica::adopt(const Configuration& config, bool from_metad, StatusDon
 }
 
 void ChunkReplica::cannot_adopt(const Configuration& config, const Status& status) {
-    // A bad block at the cut is being repaired, and room may come back: the disk is well.
-    const bool passes = status.code() == Errc::corrupt || status.code() == Errc::nospc;
+    // A bad block at the cut is being repaired, and room or descriptors may come back: the disk is
+    // well.
+    const bool passes = status.code() == Errc::corrupt || status.code() == Errc::nospc ||
+                        status.code() == Errc::busy;
     const Errc why = passes ? status.code() : Errc::io;
     copy_.trouble.unwritten = config.epoch;
     if (copy_.trouble.becomes(why)) {

@@ -2,6 +2,7 @@
 // I26 and I29: what a chunkd does for one who has logged in.
 #include "common/auth/capability.h"
 #include "tests/unit/access/fixture.h"
+#include "tests/unit/client/wall_clocks.h"
 
 namespace lumeofs::client_test {
 namespace {
@@ -102,6 +103,20 @@ TEST_CASE_FIXTURE(TwoFiles, "a capability is for one session, for what it says, 
     c.run_for(auth::kCapabilityLife + kSecond);
     CHECK(i.read(primary, grant) == Errc::no_capability);
     CHECK(is_unchanged(ours));
+}
+
+TEST_CASE_FIXTURE(TwoFiles, "a capability from when the clock was ahead ends with the correction") {
+    REQUIRE(i.enter() == Errc::ok);
+    step_metad_clocks(c, 400 * kDay);
+    c.run_for(5 * kBeat);
+    const wire::ChunkGrantT grant = grant_to_read();
+    CHECK(is_unchanged(ours));
+    step_metad_clocks(c, -400 * kDay);
+    c.run_for(5 * kBeat);
+    CHECK(i.read(grant.members[0], grant) == Errc::no_capability);
+    CHECK(i.read(grant.members[0], grant_to_read()) == Errc::ok);
+    CHECK(*owner->read(owner->open(theirs, 0)->handle, 0, kSize) == pattern(1, kSize));
+    CHECK(made_file(*owner, kRootInode, "later", 0600, kSize));
 }
 
 TEST_CASE_FIXTURE(TwoFiles, "a request that is repeated gets no new capability") {
