@@ -27,8 +27,8 @@ enum HeaderField : size_t {
     kLastHandle,
     kRefusals
 };
-// The bits of kRefusals. Releases before 0.4.0 refuse a ledger with any of them.
-constexpr uint64_t kIsFull = 1, kIsReplaying = 2;
+// A bit of kRefusals. Release 0.4.0 also sets the next one, which means nothing to a reader.
+constexpr uint64_t kIsFull = 1;
 enum ViewField : size_t { kViewNumber, kViewOf, kViewInode, kViewVia };
 // The high half of kHandleFlags has the user of its author plus one, or 0 if that is unknown.
 enum HandleField : size_t {
@@ -41,7 +41,6 @@ enum HandleField : size_t {
     kOpenerGroup
 };
 enum LockField : size_t { kLockInode, kLockHandle, kIsFlock };
-enum ChangeField : size_t { kChangedInode, kOfData, kOfNames, kWasClosed };
 // kLossState has the error, the flags and the kind, in fields of 16 bits from the lowest.
 enum LossField : size_t { kLossInode, kLossHandle, kLossGroup, kLossUser, kLossState, kLossNumber };
 enum PagesField : size_t { kPagedInode, kPagedVersion };
@@ -126,22 +125,10 @@ void read_replays(const CrashLedger::Record& record, wire::SavedMountT* state) {
     state->replays->thread = record.pid;
 }
 
-// It names no author, and so fences nobody.
-void read_change(const CrashLedger::Record& record, wire::SavedLossesT* saved) {
-    if (record.values[kOfNames] != 0) saved->touched.push_back(record.values[kChangedInode]);
-    if (record.values[kOfNames] != 0 && record.pid != 0) saved->threads.push_back(record.pid);
-    if (record.values[kOfData] == 0) return;
-    wire::SavedDataLossT& loss = wire::append(saved->data);
-    loss.ino = record.values[kChangedInode];
-    loss.errc = static_cast<uint16_t>(Errc::io);
-    loss.told = record.values[kWasClosed] != 0 ? 0 : 1;  // to an open
-}
-
 // All handles of a file fail if it has lost a lock, data, or its creation while it was open.
 void fail_handles(wire::SavedClientT* state) {
     std::set<uint64_t> lost;
     for (const auto& lock : state->locks) lost.insert(lock->ino);
-    for (const auto& loss : state->losses->data) lost.insert(loss->ino);
     for (const auto& record : state->losses->records) {
         const auto kind = static_cast<LossKind>(record->kind);
         if (is_exposure(kind) && (kind != LossKind::names || record->handle != 0))
@@ -191,7 +178,7 @@ CrashLedger::CrashLedger(Loop& loop, Vfs& vfs, Grow grow, Nanos alive_at)
 
 Result<wire::SavedClientT> CrashLedger::read(std::span<const Record> records) {
     if (records.empty() || records[0].kind != Kind::header ||
-        (records[0].values[kRefusals] & ~kIsReplaying) != 0)
+        (records[0].values[kRefusals] & kIsFull) != 0)
         return Status(Errc::corrupt, "the crashed client's record of open files is incomplete");
     wire::SavedClientT state;
     const auto& header = records[0].values;
@@ -208,7 +195,6 @@ Result<wire::SavedClientT> CrashLedger::read(std::span<const Record> records) {
         if (record.kind == Kind::lock) read_lock(record, &state);
         if (record.kind == Kind::metad)
             state.metads.emplace_back(reinterpret_cast<const char*>(record.values.data()));
-        if (record.kind == Kind::change) read_change(record, state.losses.get());
         if (record.kind == Kind::loss) read_loss(record, state.losses.get());
     }
     read_page_versions(records, &state);
@@ -295,9 +281,6 @@ void CrashLedger::note_replays(const wire::SavedReplaysT& replays) {
     keep_order();
     record.values[kHasCursor] = replays.has_cursor ? 1 : 0;
     record.pid = replays.thread;
-    const bool refuses = replays.thread != 0;
-    uint64_t& refusals = records_[0].values[kRefusals];
-    refusals = (refusals & ~kIsReplaying) | (refuses ? kIsReplaying : 0);
     keep_order();
 }
 

@@ -30,7 +30,6 @@ public:
     // Raise it when a record changes, or the layout of the file (fuse/serving/session_start.cc).
     // A reader skips kinds that it does not know.
     static constexpr uint32_t kVersion = 3;
-    static constexpr uint32_t kOldestVersion = 2;  // that read() understands
     enum class Kind : uint32_t {
         free,
         header,
@@ -38,8 +37,7 @@ public:
         view,
         handle,
         lock,
-        change,  // only in version 2
-        pages,
+        pages = 7,
         stores,
         generation,
         loss,

@@ -88,12 +88,12 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       inodes_(cache_budget_, metadata_budget_, options_.on_loss),
       meta_(loop, way_, prng.fork("meta"), options_, meta_events()),
       chunks_(loop, way_, prng.fork("chunk"), chunk_events()),
-      known_names_(loop_,
-                   meta_,
-                   metadata_budget_,
-                   {[this](InodeId ino) { return is_in_use(inodes_.all(), ino); },
-                    [this] { pages.on_read_leases_gone(); }},
-                   [this](const auto& entries, Errc why) { on_log_lost(entries, why); }),
+      known_names_(
+          loop_,
+          meta_,
+          metadata_budget_,
+          [this](InodeId ino) { return is_in_use(inodes_.all(), ino); },
+          [this](const auto& entries, Errc why) { on_log_lost(entries, why); }),
       directories_(loop_, meta_, known_names_, options_),
       flusher_(
           loop_, meta_, known_names_, chunks_, inodes_, options_.dirty_limit, flusher_events()),
@@ -447,7 +447,7 @@ void Mount::wait_clean(Stopping stopping, StatusDone done) {
     const bool has_changes =
         held.names + held.salvaged > 0 || held.marks ||
         std::ranges::any_of(inodes_.all(), [](const auto& one) { return one.second->dirty(); });
-    const uint64_t left = held.amount() + (held.marks ? 1 : 0);
+    const uint64_t left = held.amount();
     if (left < std::exchange(stopping.left, left)) stopping.progressed_at = loop_.now();
     const Nanos stalled = loop_.now() - stopping.progressed_at;
     if (!salvage.progressing()) held.salvaged = 0;

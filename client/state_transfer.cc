@@ -230,8 +230,8 @@ void StateTransfer::reopen(const InodePtr& inode, Nanos alive_at) {
             };
             return inode->pages.has_stores || std::ranges::any_of(inodes.handles(), is_inherited);
         };
-    // The ledger gives attributes only to a file with pages. The ctime also covers cluster formats
-    // without data versions, but a clock that is ahead hides a change from it.
+    // The ledger gives attributes only to a file with pages. The ctime also covers the others,
+    // but a clock that is ahead hides a change from it.
     const auto check = [=, paged = inode->opens.attr](const Status&, const Task& end) {
         const Attr& now = inode->held->attr;
         const bool has_other_data = paged.mode != 0 && now.data_version != paged.data_version;

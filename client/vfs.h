@@ -180,7 +180,6 @@ public:
                          uint64_t length,
                          Done<uint64_t> done);
     // `to` gets the contents of `from`, never a readable part of them. Both must be synced.
-    // Errc::opnotsupp: the cluster format is too old.
     void replace_contents(Caller caller, HandleId from, HandleId to, StatusDone done);
 
     // --- the kernel's names and attributes (kernel_view.h) -------------------------------------

@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "client/saved_losses.h"
 #include "client/state_transfer.h"
 #include "common/base/log.h"
 
@@ -36,7 +37,7 @@ Status take_over(RealLoop& loop, Session& session, GuardLink& guard, GuardPacket
                has_crashed ? session.recover(std::move(start.fds[kStateSlot]))
                            : state_of_predecessor(guard));
     if (has_crashed) {
-        const bool has_lost = state.client->losses->last_errc != 0;
+        const bool has_lost = client::has_exposures(*state.client);
         LFS_LOG(error,
                 "the client of {} {}, and is restarted{}",
                 start.message.mount_point,

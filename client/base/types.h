@@ -125,7 +125,7 @@ struct Attr {
     // was looked up or made; nobody else changes them meanwhile. Nanoseconds, 0 = it must ask.
     Nanos attr_time = 0;
     Nanos name_time = 0;
-    uint64_t data_version = 0;  // of the committed contents; 0 before cluster format 3
+    uint64_t data_version = 0;  // of the committed contents
     uint64_t reserved_end = 0;  // quotas are charged up to here, if it is beyond the size
     XattrSet xattrs = {};
 };

@@ -73,7 +73,6 @@ void Held::written_by(const Caller& caller) {
         without_set_id(gathered.mode.value_or(attr.mode) & 07777, caller.is_member(attr.gid));
 }
 
-// Changes before cluster format 3 show only in the size and mtime.
 bool Held::has_same_contents(const wire::AttrT& now) const {
     return now.data_version == attr.data_version && now.size == attr.size &&
            FileTime(now.mtime) == attr.mtime && now.is_inline == is_inline;

@@ -29,12 +29,12 @@ public:
     KnownNames(OwnLoop& loop,
                MetaClient& meta,
                MetadataBudget& budget,
-               NameEviction::Events events,
+               NameCache::Filter is_open,
                NameLog::Lost on_lost)
         : meta_(meta),
           log_(loop, meta, std::move(on_lost)),
           kernel_(loop),
-          eviction_(loop, meta, budget, cache_, log_, kernel_, std::move(events)) {}
+          eviction_(loop, meta, budget, cache_, log_, kernel_, std::move(is_open)) {}
 
     NameCache& cache() { return cache_; }
     NameEviction& eviction() { return eviction_; }

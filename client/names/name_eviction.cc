@@ -12,8 +12,6 @@ namespace {
 constexpr size_t kLeasesPerReturn = 2048;
 constexpr ptrdiff_t kSiblingsPerRecall = 256;
 constexpr size_t kRecalledDirectoriesMax = 32;
-constexpr size_t kIgnoredReturnsMax = 128 * 1024;   // half of what release 0.2.0 grants
-constexpr size_t kUnstatedLeaseLimit = 128 * 1024;  // the other half
 
 }  // namespace
 
@@ -23,15 +21,14 @@ NameEviction::NameEviction(OwnLoop& loop,
                            NameCache& cache,
                            const NameLog& log,
                            KernelView& kernel,
-                           Events events)
+                           NameCache::Filter is_open)
     : loop_(loop),
       meta_(meta),
       cache_(cache),
       kernel_(kernel),
-      is_busy_([&cache, &log, is_open = std::move(events.is_open)](InodeId ino) {
+      is_busy_([&cache, &log, is_open = std::move(is_open)](InodeId ino) {
           return cache.is_changing(ino) || log.position_of(ino) != 0 || is_open(ino);
       }),
-      gave_all_back_(std::move(events.gave_all_back)),
       account_(budget,
                [this](uint64_t bytes) {
                    shrink_to(cache_.bytes() - std::min(bytes, cache_.bytes()), SIZE_MAX);
@@ -78,9 +75,9 @@ void NameEviction::return_siblings(InodeId file, const std::vector<InodeId>& fil
 
 void NameEviction::tick() {
     cache_.set_time(loop_.now());
-    const size_t stated = cache_.grants().limit();
-    const size_t limit = stated != 0 ? stated : kUnstatedLeaseLimit;
-    if (cache_.leases() > limit - limit / 16) shrink_to(UINT64_MAX, limit - limit / 8);
+    const size_t limit = cache_.grants().limit();
+    if (limit != 0 && cache_.leases() > limit - limit / 16)
+        shrink_to(UINT64_MAX, limit - limit / 8);
     if (loop_.now() >= next_sweep_) {
         next_sweep_ = loop_.now() + kMinute;
         recalled_.clear();
@@ -89,7 +86,7 @@ void NameEviction::tick() {
     }
     if (returning_ || !returns_due_ || !meta_.ready()) return;
     returns_due_ = !cache_.grants().surplus().empty();
-    ignored_returns_ > kIgnoredReturnsMax ? return_all() : return_leases({});
+    return_leases({});
 }
 
 void NameEviction::return_leases(InodeId from) {
@@ -102,14 +99,11 @@ void NameEviction::return_leases(InodeId from) {
         if (!cache_.has(from)) leases.push_back(from.value);
         surplus.erase(from);
     }
-    const size_t count = leases.size();
-    returning_ = count > 0;
+    returning_ = !leases.empty();
     if (!returning_) return;
     send_return(std::move(leases), [=, this](const MetaAnswer& answer) {
         returning_ = false;
-        if (!answer.status.is_ok()) return;
-        ignored_returns_ = answer.reply.grant_number == 0 ? ignored_returns_ + count : 0;
-        return_leases(InodeId{from.value + 1});
+        if (answer.status.is_ok()) return_leases(InodeId{from.value + 1});
     });
 }
 
@@ -122,23 +116,6 @@ void NameEviction::send_return(std::vector<uint64_t> leases, const MetaDone& don
         if (answer.status.is_ok()) cache_.grants().receive(answer.reply, epoch);
         for (uint64_t ino : answer.reply.kept) cache_.grants().surplus().insert(InodeId{ino});
         done(std::move(answer));
-    });
-}
-
-// A leader of release 0.2.0 takes back only all leases, including those that it grants meanwhile.
-void NameEviction::return_all() {
-    returning_ = true;
-    ignored_returns_ = 0;
-    cache_.clear();
-    cache_.grants().set_closed(true);
-    kernel_.forget_acls();
-    loop_.at(kernel_.until_all(), [this] {
-        meta_.session_request(wire::GiveBackReadT{}, [this](const MetaAnswer&) {
-            returning_ = false;
-            cache_.clear();
-            cache_.grants().set_closed(false);
-            gave_all_back_();
-        });
     });
 }
 

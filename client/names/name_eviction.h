@@ -26,18 +26,14 @@ namespace lumeofs::client {
 
 class NameEviction {
 public:
-    struct Events {
-        NameCache::Filter is_open;  // or its pages may rely on the read lease
-        Task gave_all_back;
-    };
-
+    // `is_open` is also true for a file whose pages may rely on the read lease.
     NameEviction(OwnLoop& loop,
                  MetaClient& meta,
                  MetadataBudget& budget,
                  NameCache& cache,
                  const NameLog& log,
                  KernelView& kernel,
-                 Events events);
+                 NameCache::Filter is_open);
 
     void before_recall(InodeId ino);  // while the cache still has it
     void tick();
@@ -53,20 +49,17 @@ private:
     void shrink_to(uint64_t most_bytes, size_t most_leases);
     void return_leases(InodeId from);
     void send_return(std::vector<uint64_t> leases, const MetaDone& done);
-    void return_all();
 
     OwnLoop& loop_;
     MetaClient& meta_;
     NameCache& cache_;
     KernelView& kernel_;
     const NameCache::Filter is_busy_;
-    const Task gave_all_back_;
     MetadataBudget::Account account_;
     std::deque<RecalledDirectory> recalled_;  // the latest first
     Nanos next_sweep_;
     bool returns_due_ = false;
     bool returning_ = false;
-    size_t ignored_returns_ = 0;
 };
 
 }  // namespace lumeofs::client

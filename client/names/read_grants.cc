@@ -18,7 +18,7 @@ void ReadGrants::reset() {
 }
 
 bool ReadGrants::receive(const wire::MetaReplyT& reply, uint64_t epoch) {
-    if (epoch == epoch_ && !closed_) {
+    if (epoch == epoch_) {
         if (reply.read_lease_limit != 0) limit_ = reply.read_lease_limit;
         if (!reply.kept.empty()) highest_ = std::max(highest_, reply.grant_number);
         if (reply.grant_number > void_up_to_) return true;
@@ -28,7 +28,7 @@ bool ReadGrants::receive(const wire::MetaReplyT& reply, uint64_t epoch) {
 }
 
 bool ReadGrants::counts(uint64_t number, InodeId ino) const {
-    if (closed_ || number <= void_up_to_) return false;
+    if (number <= void_up_to_) return false;
     const auto recalled = recalled_.find(ino);
     return recalled == recalled_.end() || number > recalled->second;
 }

@@ -20,7 +20,6 @@ public:
     uint64_t epoch() const { return epoch_; }
     void next_epoch() { ++epoch_; }
     void reset();  // before an attach, which ends all read leases
-    void set_closed(bool closed) { closed_ = closed; }  // while closed, no grant counts
 
     // For each reply to a request of `epoch`. False: none of its grants counts.
     bool receive(const wire::MetaReplyT& reply, uint64_t epoch);
@@ -30,12 +29,11 @@ public:
     uint64_t void_overtaken();
 
     std::set<InodeId>& surplus() { return surplus_; }
-    // How many leases the leader allows. 0: unknown, or it supports neither returns nor prefetch.
+    // How many leases the leader allows. 0: it has granted none yet.
     size_t limit() const { return limit_; }
 
 private:
     uint64_t epoch_ = 1;
-    bool closed_ = false;
     uint64_t highest_ = 0;
     uint64_t void_up_to_ = 0;               // for every inode
     std::map<InodeId, uint64_t> recalled_;  // the same for single ones

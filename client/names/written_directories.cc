@@ -107,9 +107,7 @@ void WrittenDirectories::on_page(InodeId dir,
                          !directory.void_grant && directory.state <= State::held;
     directory.new_until = 0;
     if (granted) directory.state = State::held;
-    if (granted && !page.is_private && !wants_any()) {
-        give_back(dir);  // a leader of release 0.2.0 ignores the scope
-    } else if (granted && names_.cache().learn_survey(page, epoch, dir, first)) {
+    if (granted && names_.cache().learn_survey(page, epoch, dir, first)) {
         directory.refused_until = 0;
         directory.changes_refused = 0;
         directory.quotas = quota_scope_of(page);

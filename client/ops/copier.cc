@@ -37,7 +37,6 @@ void Copier::copy(const Caller& caller, const CopyJob& job, const Done<uint64_t>
     });
 }
 
-// The length stays 0, which a leader that ignores `replaces` refuses with Errc::opnotsupp.
 void Copier::replace(const Caller& caller, const CopyJob& job, const StatusDone& done) {
     wire::CloneT op;
     op.from = job.from->ino.value;

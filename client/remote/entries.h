@@ -75,14 +75,14 @@ public:
 
     // An entry for each name of `path`, up to the first that is missing or not a directory.
     // Only the entry of the last name has a label. `with_directory` puts an entry for `directory`
-    // first, and needs cluster format 4.
+    // first.
     Result<std::vector<FoundEntry>> find(InodeId directory,
                                          const std::string& path,
                                          bool wants_data = false,
                                          bool with_directory = false) const;
     Result<SortedPage> read_sorted(const SortedRange& range) const;
 
-    // Errc::again: a condition is false. Errc::nosys: the cluster format is below 3.
+    // Errc::again: a condition is false.
     Result<Attr> change(const EntryChange& change) const;
     std::vector<Result<Attr>> change_in_parallel(const std::vector<EntryChange>& changes) const;
     Status rename_directory(const Location& from, const Location& to) const;

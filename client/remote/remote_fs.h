@@ -72,7 +72,7 @@ public:
     void close(HandleId handle);
 
     // Tree jobs, which the leader runs (leader_jobs.cc). The result is the job's number.
-    // Errc::nosys: the cluster's format has none. Errc::opnotsupp: use clone_tree().
+    // Errc::opnotsupp: use clone_tree().
     Result<uint64_t> start_removal(const std::string& directory, bool bypasses_trash = false);
     Result<uint64_t> start_chown(const std::string& directory, const SetAttrs& owner);
     Result<uint64_t> start_clone(const std::string& directory, const std::string& path);

@@ -5,8 +5,8 @@
 // would lose a hard link or an attribute, the target takes over the staged contents instead.
 // If nothing can be staged, the target is rewritten in place, and a local copy undoes an error.
 //
-// From cluster format 3 on, the target has at every moment its old contents, its new contents, or
-// InodeFlags::kDataPending, with which it cannot be opened.
+// The target has at every moment its old contents, its new contents, or InodeFlags::kDataPending,
+// with which it cannot be opened.
 #include <fmt/format.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -114,9 +114,9 @@ private:
         // Only files of one policy can share chunks, and only root can set one.
         const std::string policy = policy_of(old.ino);
         const bool has_own_policy = (old.flags & InodeFlags::kRule) != 0;
-        has_same_policy_ = !has_own_policy && policy == policy_of(staged.attr.ino);
-        if (!has_same_policy_) {
-            has_same_policy_ =
+        bool has_same_policy = !has_own_policy && policy == policy_of(staged.attr.ino);
+        if (!has_same_policy) {
+            has_same_policy =
                 fs_.set_xattr(staged.attr.ino, std::string(kPolicyName), as_view(policy)).is_ok();
         }
         LFS_TRY(fill(staged.handle));
@@ -124,11 +124,12 @@ private:
         LFS_ASSIGN(const Attr now, in_.call<Result<Attr>>(&Vfs::getattr, old.ino, target.handle));
         const std::string hidden =
             fmt::format("{}/.lumeofs-upload-{:016x}", directory_, system_random());
-        const bool can_rename = stage_ == parent_.ino && has_same_policy_ && now.nlink <= 1 &&
+        const bool can_rename = stage_ == parent_.ino && has_same_policy && now.nlink <= 1 &&
                                 (parent_.flags & InodeFlags::kProtected) == 0 &&
                                 copy_attributes(now, staged.attr).is_ok() &&
                                 fs_.link(staged.attr.ino, hidden).is_ok();
-        if (!can_rename) return overwrite(target, staged);
+        if (!can_rename)
+            return in_.call<Status>(&Vfs::replace_contents, staged.handle, target.handle);
         Status renamed = fs_.rename(hidden, path_, true);
         if (!renamed.is_ok()) ignore(fs_.remove(hidden), "the first error is reported");
         return renamed;
@@ -154,50 +155,6 @@ private:
         if (((old.flags ^ staged.flags) & InodeFlags::kOfChattr) != 0)
             rest.flags = old.flags & InodeFlags::kOfChattr;
         return fs_.set_attributes(staged.ino, rest).status();
-    }
-
-    // The size is reduced last. A source that is padded to the old size is shared up to its end.
-    Status copy_contents(const Opened& from, const Opened& to, bool can_share) {
-        LFS_ASSIGN(const uint64_t size, size_of(from));
-        LFS_ASSIGN(const uint64_t old_size, size_of(to));
-        const uint64_t end = can_share && size > kInlineMax ? std::max(size, old_size) : size;
-        if (end > size) LFS_TRY(resize(from, end));
-        for (uint64_t at = 0; at < end;) {
-            LFS_ASSIGN(const uint64_t step,
-                       in_.call<Result<uint64_t>>(
-                           &Vfs::copy_file_range, from.handle, at, to.handle, at, end - at));
-            if (step == 0) return Status(Errc::io, "the staged file is short");
-            at += step;
-        }
-        LFS_TRY(sync(to));
-        if (size < old_size || size == 0) LFS_TRY(resize(to, size));
-        return sync(to);
-    }
-
-    Result<Opened> save_contents(InodeId file) {
-        LFS_ASSIGN(const Opened old, keep_open(fs_.open(file)));
-        Result<Opened> saved = create_unnamed(parent_.ino, 0600, true);
-        if (!saved) saved = create_unnamed(stage_, 0600, true);
-        if (saved) LFS_TRY(copy_contents(old, *saved, false));
-        return saved;
-    }
-
-    Status overwrite(const Opened& target, const Opened& staged) {
-        const auto replaced =
-            in_.call<Status>(&Vfs::replace_contents, staged.handle, target.handle);
-        return replaced.code() == Errc::opnotsupp ? overwrite_in_steps(target, staged) : replaced;
-    }
-
-    // Before cluster format 3. A clone of the old contents undoes an error, if they can be read.
-    Status overwrite_in_steps(const Opened& target, const Opened& staged) {
-        const Result<Opened> saved = save_contents(target.attr.ino);
-        Status copied = copy_contents(staged, target, has_same_policy_);
-        if (copied.is_ok()) return copied;
-        const bool can_share = saved && policy_of(saved->attr.ino) == policy_of(target.attr.ino);
-        if (!saved || !copy_contents(*saved, target, can_share).is_ok())
-            return copied.with_context("it may be partly overwritten: upload it again");
-        restore_time(target);
-        return copied;
     }
 
     void restore_time(const Opened& target) {
@@ -269,7 +226,6 @@ private:
     Attr parent_;
     std::vector<HandleId> handles_;
     InodeId stage_;  // the directory of the staged file
-    bool has_same_policy_ = true;
     bool was_incomplete_ = false;
 };
 

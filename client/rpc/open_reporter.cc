@@ -35,9 +35,8 @@ std::unique_ptr<wire::OpenReportT> OpenReporter::report(const std::vector<uint64
     return changes;
 }
 
-// A leader of release 0.2.0 answers 0, and has no use for repeats.
 void OpenReporter::acknowledge(uint64_t number) {
-    if (number == number_ || number == 0) unacknowledged_.clear();
+    if (number == number_) unacknowledged_.clear();
 }
 
 }  // namespace lumeofs::client

@@ -261,11 +261,6 @@ Status apply_option(const std::string& option, MountOptions* options) {
         options->contexts.push_back(name + "=\"" + value + "\"");  // it may contain commas
         return ok_status();
     }
-    if (name == "kernel_cache_ms") {
-        const std::string now = value == "0" ? "kernel_cache=0" : "kernel_cache=1";
-        LFS_LOG(warn, "{} is deprecated and is treated as {}", option, now);
-        return apply_option(now, options);
-    }
     if (const Text* text = find_row(kTexts, name); text != std::end(kTexts)) {
         note_said(option, options);
         if (text->set(*options, value)) return ok_status();

@@ -51,11 +51,6 @@ void send_user_request(client::MetaClient& meta,
         const auto head = wire::decode<wire::AdminReply>(reply.body);
         if (!reply.status.is_ok() || !head) return done(no_leader_for_user());
         const ApiAnswer answer{head->status, Json::parse(as_text(reply.payload.view()))};
-        if (answer.error_text() == "this daemon has no " + path)
-            return done(api_error(
-                409,
-                "conflict",
-                "the servers run an older release, where this needs an administrator's key"));
         done(answer.error_code() == "no_leader" ? no_leader_for_user() : answer);
     };
     Connector* link = meta.leader_link();

@@ -8,7 +8,7 @@
 //
 // It then blocks its loop, sends its state, and exits or continues by the guard's verdict.
 // Both clients answer the request for the upgrade, and the kernel takes the first reply: the old
-// one may die after the verdict, and a successor of release 0.2.0 does not answer.
+// one may die after the verdict.
 // single-thread: the loop.
 #pragma once
 

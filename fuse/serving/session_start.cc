@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "client/mount.h"
+#include "client/saved_losses.h"
 #include "common/base/log.h"
 #include "common/base/release.h"
 #include "fuse/guard/device_gate.h"
@@ -32,20 +33,6 @@ size_t ledger_offset(const InitFlags& flags) { return gate_offset(flags) + kDevi
 std::span<LedgerRecord> ledger_records(const SharedMemory& memory, const InitFlags& flags) {
     const MutableView bytes = memory.bytes().subspan(ledger_offset(flags));
     return {reinterpret_cast<LedgerRecord*>(bytes.data()), bytes.size() / sizeof(LedgerRecord)};
-}
-
-// The next open fails too, because the mapping may have outlived the program's descriptors.
-void report_lost_pages(uint64_t ino, wire::SavedClientT* state) {
-    for (const auto& handle : state->handles) {
-        if (handle->ino == ino) handle->lost = handle->has_stores = true;
-    }
-    wire::SavedLossesT& losses = *state->losses;
-    losses.last_errc = static_cast<uint16_t>(Errc::io);
-    if (std::ranges::any_of(losses.data, [ino](const auto& one) { return one->ino == ino; }))
-        return;
-    wire::SavedDataLossT& loss = wire::append(losses.data);
-    loss.ino = ino;
-    loss.errc = losses.last_errc;
 }
 
 }  // namespace
@@ -179,7 +166,7 @@ void Session::recover_request(Bytes request, wire::SavedMountT* state) {
     const bool is_whole = header.len == request.size();
     const RawFacts facts = read_raw(header, parsed.size(), init_flags_);
     // Even if it has ended: a client that died before it had a ledger may have failed it.
-    if (facts.is_page) report_lost_pages(facts.node, state->client.get());
+    if (facts.is_page) client::add_lost_pages(facts.node, state->client.get());
     if (facts.is_page || facts.runs_once || !is_whole) {
         if (fail_request(device, header.unique)) failed_writes_.push_back(facts.written_handle);
     } else if (probe_request(device, header.unique)) {

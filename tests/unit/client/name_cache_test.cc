@@ -322,20 +322,3 @@ TEST_CASE("a repeated scan beyond the cache still hits") {
     for (int pass = 0; pass < 3; ++pass) f.scan(100, 1500);
     CHECK(f.scan(100, 1500) > 500);
 }
-
-TEST_CASE("between telling the leader that all was dropped and its answer nothing is kept") {
-    Fixture f;
-    f.found(reply_of(kFile, 1, 1), "f", kFile);
-    f.cache.clear();
-    f.cache.grants().set_closed(true);
-    CHECK(f.cache.entries() == 0);
-    const uint64_t before = f.cache.epoch();
-    f.found(reply_of(kFile, 1, 2), "f", kFile);
-    CHECK(f.cache.entries() == 0);
-    f.cache.clear();
-    f.cache.grants().set_closed(false);
-    f.cache.learn(reply_of(kFile, 1, 3), before);  // asked before the answer
-    CHECK(f.cache.entries() == 0);
-    f.found(reply_of(kFile, 1, 4), "f", kFile);
-    CHECK(f.cache.attr(kFile));
-}

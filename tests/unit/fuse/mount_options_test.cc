@@ -101,8 +101,6 @@ TEST_CASE("inotify is off by default, and refused where replays cannot work") {
 
 TEST_CASE("everything is quick unless an option says what is to wait") {
     CHECK(parse("h1")->kernel_cache);
-    CHECK(parse("h1", "kernel_cache_ms=50")->kernel_cache);
-    CHECK_FALSE(parse("h1", "kernel_cache_ms=0")->kernel_cache);
     CHECK_FALSE(parse("h1", "kernel_cache=0")->kernel_cache);
     const auto deferred = [](const std::string& given) {
         const MountOptions options = *parse("h1", given);

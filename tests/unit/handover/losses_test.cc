@@ -48,61 +48,6 @@ TEST_CASE("a write can still report a loss to its program after a crash or an up
     }
 }
 
-TEST_CASE("a release without loss records passes on errors and marks, and gets them") {
-    Losing t({.format = 3});
-    t.lose_closed_file(Cause::write_back);
-    t.settle();
-    t.replace_client([&](wire::SavedClientT& state) {
-        wire::SavedLossesT& saved = *state.losses;
-        REQUIRE(saved.data.size() == 1);
-        CHECK(saved.data[0]->ino == t.file.value);
-        CHECK(saved.data[0]->errc == static_cast<uint16_t>(Errc::fbig));
-        CHECK(saved.data[0]->told == 0);
-        CHECK(saved.last_errc == static_cast<uint16_t>(Errc::fbig));
-        saved.records.clear();
-        saved.touched = {t.dir.value};
-        saved.users_told = {kColleague.uid};
-    });
-    CHECK(t.refused(kAuthor) == kNoCall);
-    t.check_marked(*t.mount, Errc::fbig);
-    CHECK(t.mount->open(t.file).code() == Errc::fbig);
-    for (const bool is_first : {true, false}) {
-        CHECK(t.mount->sync(t.dir).code() == (is_first ? Errc::io : Errc::ok));
-        CHECK(t.mount->sync_all().code() == (is_first ? Errc::fbig : Errc::ok));
-    }
-    CHECK(t.as(kColleague).sync_all().is_ok());
-}
-
-TEST_CASE("a crash ledger of version 2 yields errors and marks, and fences nobody") {
-    using Kind = CrashLedger::Kind;
-    Losing t;
-    t.file = *t.mount->file(kRootInode, "new", 100);
-    t.parent = kRootInode;
-    const Opened clean = t.create(kRootInode, "clean", kWriteOnly),
-                 dirty = t.create(kRootInode, "dirty", kWriteOnly);
-    const int32_t thread = t.mount->caller.pid;
-    for (CrashLedger::Record& record : t.records) {
-        REQUIRE(record.kind != Kind::loss);
-        if (record.kind == Kind::handle) record.values[2] &= UINT32_MAX, record.values[6] = 0;
-    }
-    // An inode, and whether data was lost, names were lost, and a close had returned.
-    t.records.push_back({Kind::change, 0, {t.file.value, 1, 0, 1}});
-    t.records.push_back({Kind::change, 0, {dirty.attr.ino.value, 1, 0, 0}});
-    t.records.push_back({Kind::change, thread, {t.dir.value, 0, 1, 0}});
-    t.restart();
-    t.settle();
-    CHECK(t.mount->vfs->parts().losses().counts().lost_in_crash == 3);
-    CHECK(t.refused(kAuthor) == kNoCall);
-    t.check_marked(t.other);
-    CHECK(t.mount->write(dirty.handle, 0, kOneByte).code() == Errc::io);
-    CHECK(t.mount->write(clean.handle, 0, kOneByte).is_ok());
-    for (const Errc expected : {Errc::io, Errc::ok}) {
-        CHECK(t.mount->open(t.file).code() == expected);
-        CHECK(t.mount->fsync(clean.handle).code() == expected);
-        CHECK(t.mount->sync_all().code() == expected);
-    }
-}
-
 // --- barriers
 
 TEST_CASE(
