@@ -25,7 +25,7 @@ enum class LossKind : uint8_t {
     open_error = 8,     // for the next open of a file
     barrier_error = 9,  // for each user's next barrier
     barrier_told = 10,  // this user has had it
-    refusal = 11,       // this author could not rename or link the marked file
+    refusal = 11,       // this author could not read, rename or link the file
 };
 
 constexpr bool is_exposure(LossKind kind) { return kind <= LossKind::appends; }

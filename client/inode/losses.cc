@@ -48,6 +48,10 @@ uint8_t flags_of(const Handle& file) { return file.may_map() ? 0 : LossEntry::kW
 
 bool has_name(const Handle& file) { return !file.inode->held || file.inode->held->attr.nlink > 0; }
 
+LossKey refusal_of(const Caller& caller, InodeId ino) {
+    return {.kind = LossKind::refusal, .ino = ino, .author = caller.author};
+}
+
 void end_refusals(LossTable& lost, InodeId ino) {
     lost.erase_if(lost.of(LossKind::refusal, ino), [](const auto&, const auto&) { return true; });
 }
@@ -290,7 +294,7 @@ Status Losses::admit(const Caller& caller, Act act, InodeId subject, uint32_t in
     const bool has_lost_data =
         mark || (inode_flags & InodeFlags::kLostData) != 0 || is_fenced_for(caller, subject);
     if (act == Act::read) {
-        const LossKey refusal{.kind = LossKind::refusal, .ino = subject, .author = caller.author};
+        const LossKey refusal = refusal_of(caller, subject);
         if (!mark && (inode_flags & kStoppingRenames) == 0) lost_.erase(refusal);
         if (lost_.find(refusal)) return marked_file(Errc::io);
         if (!has_lost_data) return {};
@@ -304,20 +308,26 @@ Status Losses::admit(const Caller& caller, Act act, InodeId subject, uint32_t in
     for (const auto& [author, fence] : distinct_fences()) {
         if (fence.number < spared || !stops(fence, act) || !binds(policy_, author, caller.author))
             continue;
-        if (act != Act::read) ++counts_.late_errors;
+        if (act != Act::read) {
+            ++counts_.late_errors;
+        } else if (is_fenced_for(caller, subject)) {
+            put_error(refusal_of(caller, subject), 0, Errc::io);
+        }
         return {Errc::io, "earlier changes were lost; see `lumeofs sync --accept-loss`"};
     }
     return {};
 }
 
 // A rename in a private directory can precede the loss of its file's data. The next attempt of the
-// same program then has to replace that file.
+// same program then has to replace that file. But a program that has failed to read the file may
+// have made its replacement from nothing.
 Status Losses::admit_name(const Caller& caller, InodeId subject, InodeId victim) {
     const auto stops_it = [&](const auto& fence) {
         return (fence.first.ino != victim || fence.second.has(LossEntry::kOfNames)) &&
                binds(policy_, fence.first.author, caller.author);
     };
     if (is_fenced_for(caller, victim) && !is_marked(subject) &&
+        !lost_.find(refusal_of(caller, victim)) &&
         std::ranges::none_of(lost_.of(LossKind::fence), stops_it))
         return {};
     return admit(caller, Act::rename, subject);
@@ -325,7 +335,7 @@ Status Losses::admit_name(const Caller& caller, InodeId subject, InodeId victim)
 
 void Losses::refused(const Caller& caller, InodeId subject, uint32_t inode_flags) {
     if (!is_marked(subject) && (inode_flags & kStoppingRenames) == 0) return;
-    put_error({.kind = LossKind::refusal, .ino = subject, .author = caller.author}, 0, Errc::io);
+    put_error(refusal_of(caller, subject), 0, Errc::io);
 }
 
 Status Losses::check_names_since(const Counts& before) const {
@@ -539,11 +549,6 @@ void Losses::restore(const LossKey& key, LossEntry entry) {
         return lost_.put({LossKind::write_error, key.ino, key.handle}, {0, entry.error});
     if (key.kind == LossKind::fence) entry.number = 0;
     (is_exposure(key.kind) ? exposed_ : lost_).put(key, entry);
-}
-
-void Losses::restore_crash_loss(InodeId ino) {
-    if (exposed_.of(LossKind::data, ino).empty()) ++counts_.lost_in_crash;
-    fail_barriers(Errc::io);
 }
 
 }  // namespace lumeofs::client

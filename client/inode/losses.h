@@ -13,7 +13,8 @@
 //       is fenced, or who has failed to rename or link it. Others can: databases recover from it.
 //       Nor can an author open a file for whose lost appends it is fenced.
 //   L6  A fence for lost data ends with its files: when each is removed, emptied or touched. The
-//       author may always do that, and may rename another file over the last of them.
+//       author may always do that, and may rename another file over the last of them, unless it
+//       has tried to read that one.
 //
 // A failed write-back, a conflict after an outage and a crash all turn exposures into losses here.
 // Each kind of call then receives the error once: a reader does not use up that of an fsync.
@@ -125,7 +126,6 @@ public:
     void watch(const LossTable::Watcher& watcher);
     void visit(const LossTable::Watcher& visitor) const;
     void restore(const LossKey& key, LossEntry entry);
-    void restore_crash_loss(InodeId ino);  // that has no exposure
 
     const Counts& counts() const { return counts_; }
 

@@ -60,7 +60,7 @@ bool LossKeeper::send_marks() {
         if (sending_.size() >= kMarksUnderWay) break;
         next_ = InodeId{key.ino.value + 1};
         const auto refusal = refusals_.find(key.ino);
-        if (refusal != refusals_.end() && loop_.now() < refusal->second.next_try) continue;
+        if (refusal != refusals_.end() && loop_.now() < refusal->second) continue;
         if (is_settled(key.ino) && sending_.insert(key.ino).second) due.push_back(key.ino);
     }
     if (sending_.empty() && !is_new_pass) return send_marks();
@@ -84,7 +84,6 @@ void LossKeeper::on_attributes(InodeId ino, const MetaAnswer& answer) {
     if (!losses.is_marked(ino) || !is_settled(ino)) return end_try(ino, false);
     if (!attr) return end_try(ino, true);
     losses.bind_mark(ino, attr->data_version + 1);
-    if (refusals_.contains(ino) && refusals_.at(ino).is_final) return end_try(ino, true, true);
 
     SetAttrs attrs;
     // Setting the time clears InodeFlags::kDataPending, so a database can open its journal again.
@@ -101,13 +100,13 @@ void LossKeeper::on_attributes(InodeId ino, const MetaAnswer& answer) {
         // The file may have been rewritten meanwhile, and have lost that too.
         if (is_taken && inodes_.losses().check_data_since(before).is_ok())
             inodes_.losses().forget_mark(ino);
-        end_try(ino, !is_taken, !is_taken);
+        end_try(ino, !is_taken);
     });
 }
 
-void LossKeeper::end_try(InodeId ino, bool is_refused, bool is_final) {
+void LossKeeper::end_try(InodeId ino, bool is_refused) {
     sending_.erase(ino);
-    if (is_refused) refusals_[ino] = {loop_.now() + kMarkAgain, is_final};
+    if (is_refused) refusals_[ino] = loop_.now() + kMarkAgain;
     loop_.post(lifetime_.guard([this] { send_marks(); }));
 }
 
@@ -146,7 +145,9 @@ void LossKeeper::look_for_files(const Author& author, std::vector<InodeId> files
     const InodeId ino = files.back();
     files.pop_back();
     names_.getattr({}, ino, [=, this](const MetaAnswer& answer) {
-        if (!is_deleted(attr_of(answer))) return look_for_files(author, {});
+        // Errc::stale is also the answer for a file that has only left the export.
+        const Result<Attr> attr = attr_of(answer);
+        if (attr.code() == Errc::stale || !is_deleted(attr)) return look_for_files(author, {});
         inodes_.losses().found_missing(ino);
         look_for_files(author, files);
     });

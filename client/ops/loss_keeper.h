@@ -31,10 +31,6 @@ public:
     std::vector<InodeId> marked() const;      // the first that only this mount knows
 
 private:
-    struct Refusal {
-        Nanos next_try = 0;
-        bool is_final = false;  // the file is only watched for a rewrite
-    };
     struct Group {
         std::string name;
         bool is_asked = false;
@@ -44,7 +40,7 @@ private:
     bool is_settled(InodeId ino) const;
     bool was_interrupted(const Status& status, const Losses::Counts& before) const;
     void on_attributes(InodeId ino, const MetaAnswer& answer);
-    void end_try(InodeId ino, bool is_refused, bool is_final = false);
+    void end_try(InodeId ino, bool is_refused);
     void look_for(const FenceStatus& fence);
     void look_for_files(const Author& author, std::vector<InodeId> files);
 
@@ -53,8 +49,8 @@ private:
     Inodes& inodes_;
     const ClientOptions& options_;
     std::set<InodeId> sending_;
-    InodeId next_;  // of the present pass over the marks
-    std::map<InodeId, Refusal> refusals_;
+    InodeId next_;                       // of the present pass over the marks
+    std::map<InodeId, Nanos> refusals_;  // the time of the next try
     std::map<Author, Group> groups_;
     std::set<Author> looking_for_files_;
     Lifetime lifetime_;

@@ -107,6 +107,29 @@ TEST_CASE("a file that another host rewrote during the outage is not marked (L2)
     }
 }
 
+TEST_CASE("an author who could not read a file cannot replace it with its failed copy (L6)") {
+    for (const bool reads : {false, true}) {
+        CAPTURE(reads);
+        Losing t;
+        REQUIRE(t.close(t.create_new(kRootInode, kWriteOnly)) == Errc::ok);
+        const HandleId list = t.create_new(kRootInode, kWriteOnly | OpenMode::kAppend);
+        t.append(list);
+        REQUIRE(t.mount->sync_all().is_ok());
+        t.lose(Cause::restart, t.file, [&] { t.append(list); });
+        t.settle();
+        Namer& author = t.as(kAuthor);
+        if (reads) {
+            REQUIRE(!author.open(t.file, 0).is_ok());
+            REQUIRE(!author.open(t.file, 0).is_ok());
+        }
+        REQUIRE(author.file(kRootInode, "sorted", 0).is_ok());
+        CHECK(author.rename(kRootInode, "sorted", kRootInode, "new").is_ok() == !reads);
+        if (!reads) continue;
+        REQUIRE(t.touch(author) == Errc::ok);
+        CHECK(author.rename(kRootInode, "sorted", kRootInode, "new").is_ok());
+    }
+}
+
 TEST_CASE("a log that lost only appends can be rotated (L2)") {
     for (const Cause cause : causes(Cause::write_back)) {
         CAPTURE(cause);
@@ -120,30 +143,6 @@ TEST_CASE("a log that lost only appends can be rotated (L2)") {
         CHECK(t.as(kColleague).rename(kRootInode, "new", kRootInode, "log.1").is_ok());
         CHECK(t.other.rename(kRootInode, "log.1", kRootInode, "data").is_ok());
         CHECK(t.refused(kAuthor) == kDestructive);
-    }
-}
-
-TEST_CASE("in cluster format 3 the mount keeps the mark, through crashes and upgrades (L2)") {
-    for (const Cause cause : kCauses) {
-        CAPTURE(cause);
-        Losing t({.format = 3});
-        t.mark(cause);
-        t.restart();
-        t.settle();
-        t.replace_client();
-        t.settle();
-        CHECK(t.status().marked == std::vector{t.file});
-        CHECK((t.cluster.committed(t.file).flags & InodeFlags::kLostData) == 0);
-        REQUIRE(t.touch(*t.mount, FileTime::of(kDay)) == Errc::ok);
-        t.check_marked(t.as(kColleague), error_of(cause));
-        switch (cause) {
-            case Cause::restart: t.rewrite(t.other); break;
-            case Cause::conflict: REQUIRE(t.other.unlink(kRootInode, "new").is_ok()); break;
-            case Cause::write_back: t.rewrite(*t.mount); break;
-            case Cause::ended_session: REQUIRE(t.touch(*t.mount) == Errc::ok); break;
-        }
-        REQUIRE(t.cluster.run_until([&] { return t.status().marked.empty(); }, kMinute));
-        CHECK(t.publish(*t.mount) == (cause == Cause::conflict ? Errc::noent : Errc::ok));
     }
 }
 
