@@ -2,6 +2,7 @@
 """Checks that the programs still parse a release's command lines and configuration files."""
 import functools
 import subprocess
+from pathlib import Path
 
 from stored_cluster import RELEASES
 
@@ -36,7 +37,17 @@ def accepts_mount_option(option):
     return run("lumeofs-fuse", "-f", "-o", option, "--version")[0] == 0
 
 
-def rejected_inputs(release):
+def copy_configs(release, removed_keys):
+    """Returns a directory with the release's files, without the lines of the removed keys."""
+    (directory := Path(f"configs-{release}").absolute()).mkdir()
+    for name in "metad.json", "chunkd.json":
+        lines = (RELEASES / release / name).read_text().splitlines(keepends=True)
+        (directory / name).write_text("".join(
+            line for line in lines if not any(f'"{key}":' in line for key in removed_keys)))
+    return directory
+
+
+def rejected_inputs(release, removed_options=(), removed_keys=()):
     # The probes must be able to notice a removal.
     for line in ("gone | |", "file gone | |", "status | | --gone", "nodes | [GONE] |"):
         assert not accepts_command(line), line
@@ -46,11 +57,11 @@ def rejected_inputs(release):
         if not accepts_command(line):
             yield f"command {line}"
     for option in " ".join(lines_of(release, "mount-options.txt")).split():
-        if not accepts_mount_option(option):
+        if accepts_mount_option(option) == (option.partition("=")[0] in removed_options):
             yield f"mount option {option}"
+    configs = copy_configs(release, removed_keys)
     for line in lines_of(release, "programs.txt"):
-        expected, *command = (word.replace("RELEASE", str(RELEASES / release))
-                              for word in line.split())
+        expected, *command = (word.replace("RELEASE", str(configs)) for word in line.split())
         status, output = run(*command)
         if status != int(expected):
             yield f"{line}: status {status}: {output}"

@@ -34,6 +34,11 @@ def format_of(release):
     return read_record(release, "release.json")["format"]
 
 
+def running_format(release):
+    """That of its data, once this build has opened it."""
+    return max(format_of(release), OLDEST_RUNNING_FORMAT)
+
+
 def is_supported(release):
     """Whether its programs work with this build. Of other releases, only the stored data does."""
     return release != "dbbb53f" and format_of(release) >= OLDEST_RUNNING_FORMAT
@@ -103,6 +108,11 @@ def stop():
 def start():
     cli("dev up")
     until(lambda: query("status")["stable"])
+
+
+def finish_upgrade():
+    until(lambda: not query("upgrade status")["hindrance"])
+    cli("upgrade finish")
 
 
 def sample_data(label, kibibytes):
