@@ -26,7 +26,9 @@ Status Admission::admit(const Hello& caller) const {
         return Status(Errc::acces, fmt::format("key {} is no longer valid", login.credential));
     if (login.valid_until == 0 || !offsets_.contains(0)) return {};
     const Nanos now = loop_.now() + offsets_.at(0);
-    if (login.valid_until > auth::ticket_time(now + auth::kTicketLife + kClockErrorMax))
+    Nanos latest = now;  // the leader of each volume issues tickets by its own clock
+    for (const auto& [group, offset] : offsets_) latest = std::max(latest, loop_.now() + offset);
+    if (login.valid_until > auth::ticket_time(latest + auth::kTicketLife + kClockErrorMax))
         return Status(Errc::acces, "the ticket is from the future");
     const bool is_late = login.valid_until < auth::ticket_time(now);
     return is_late ? Status(Errc::acces, "the ticket has expired") : Status();
