@@ -7,7 +7,6 @@
 #include "common/base/text.h"
 
 #include <absl/strings/match.h>
-#include <pthread.h>
 #include <spdlog/sinks/basic_file_sink.h>
 #include <spdlog/spdlog.h>
 
@@ -35,15 +34,7 @@ struct LogState {
 };
 
 LogState& state() {
-    static LogState* instance = [] {
-        const auto in_child = [] {
-            state().background = nullptr;
-            state().to_reader = nullptr;
-            state().mutex.unlock();
-        };
-        pthread_atfork([] { state().mutex.lock(); }, [] { state().mutex.unlock(); }, in_child);
-        return new LogState;
-    }();
+    static LogState* instance = new LogState;
     return *instance;
 }
 
@@ -62,12 +53,23 @@ std::shared_ptr<spdlog::logger> configured(std::shared_ptr<spdlog::logger> logge
     return logger;
 }
 
+// Without a thread, each line gets a logger of its own, and its caller waits for the reader.
 std::shared_ptr<spdlog::logger> logger_to_reader(LogState& log) {
-    using Target = BackgroundLog::Target;
-    if (!log.background) log.background = new BackgroundLog;
-    Target target = log.options.json ? Target::json_to_stderr : Target::text_to_stderr;
-    if (!log.to_file && !log.options.file.empty()) target = Target::syslog;
-    return configured(log.background->make_logger(log.options.program, target), log.options.json);
+    if (!log.background || !log.background->is_of_this_process()) {
+        log.background = BackgroundLog::start();
+        log.to_reader = nullptr;
+    }
+    if (log.to_reader) return log.to_reader;
+    using Target = ReaderSink::Target;
+    const LogOptions& options = log.options;
+    Target target = options.json ? Target::json_to_stderr : Target::text_to_stderr;
+    if (!log.to_file && !options.file.empty()) target = Target::syslog;
+    if (log.background) log.to_reader = log.background->make_logger(options.program, target);
+    return configured(log.background ? log.to_reader
+                                     : std::make_shared<spdlog::logger>(
+                                           options.program,
+                                           std::make_shared<ReaderSink>(options.program, target)),
+                      options.json);
 }
 
 // spdlog would throw. Sets errno.
@@ -159,8 +161,8 @@ void log_line(LogLevel level, std::string_view line) {
     // Under systemd the journal has warnings and errors, too.
     const bool has_reader =
         !log.to_file || (level >= LogLevel::warn && std::getenv("NOTIFY_SOCKET") != nullptr);
-    if (has_reader && !log.to_reader) log.to_reader = logger_to_reader(log);
-    const auto to_file = log.to_file, to_reader = log.to_reader;
+    const auto to_reader = has_reader ? logger_to_reader(log) : nullptr;
+    const auto to_file = log.to_file;
     BackgroundLog* const background = log.background;
     const bool json = log.options.json;
     lock.unlock();
@@ -168,7 +170,8 @@ void log_line(LogLevel level, std::string_view line) {
     const std::string text = json ? json_quoted(escape_controls(line)) : escape_controls(line);
     const auto spd_level = static_cast<spdlog::level::level_enum>(level);
     if (to_file) to_file->log(spd_level, text);
-    if (has_reader) background->log(*to_reader, spd_level, text);
+    if (!to_reader) return;
+    background ? background->log(*to_reader, spd_level, text) : to_reader->log(spd_level, text);
 }
 
 }  // namespace lumeofs

@@ -4,6 +4,7 @@
 #include <doctest/doctest.h>
 #include <fcntl.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -51,6 +52,7 @@ TEST_CASE("log: a hung reader of the standard error costs lines, and is told how
             for (ssize_t count = 0; (count = read(ends[0], bytes, sizeof bytes)) > 0;)
                 heard.append(bytes, static_cast<size_t>(count));
         };
+        if (!is_socket) REQUIRE(fcntl(ends[1], F_SETFL, O_NONBLOCK) == 0);
         const int saved = dup(STDERR_FILENO);
         dup2(ends[1], STDERR_FILENO);
         init_log({});
@@ -69,12 +71,17 @@ TEST_CASE("log: a hung reader of the standard error costs lines, and is told how
 }
 
 TEST_CASE("log: a process that ends right after its line has written it, also after a fork") {
+    bool has_threads = true;
+    SUBCASE("with a thread") {}
+    SUBCASE("at its limit of threads") { has_threads = false; }
     int ends[2];
     REQUIRE(pipe(ends) == 0);
     log_line(LogLevel::warn, "the parent has a thread for its log");
     const pid_t child = fork();
     if (child == 0) {
         dup2(ends[1], STDERR_FILENO);
+        const rlimit none{0, 0};  // which does not bind root
+        if (!has_threads) std::ignore = setrlimit(RLIMIT_NPROC, &none) | setuid(65534);
         log_line(LogLevel::error, "last words");
         _exit(0);
     }
@@ -84,6 +91,16 @@ TEST_CASE("log: a process that ends right after its line has written it, also af
     CHECK(read(ends[0], heard, sizeof heard - 1) > 0);
     CHECK(std::string_view(heard).ends_with(" last words\n"));
     close(ends[0]);
+}
+
+TEST_CASE("log: a hook may fork") {
+    pid_t child = 0;
+    set_log_hook([&](LogLevel, std::string_view) {
+        if ((child = fork()) == 0) _exit(0);
+    });
+    log_line(LogLevel::error, "line");
+    set_log_hook({});
+    CHECK(waitpid(child, nullptr, 0) == child);
 }
 
 TEST_CASE("log: an error gives its cause once, and no internal code") {
