@@ -256,6 +256,17 @@ class TidyTest(unittest.TestCase):
                      "void f() { try { g(); } catch (...) {} }", "using namespace std;"):
             self.fires({"chunkd/store/bad.cc": SOURCE + line + "\n"}, "chunkd/store/bad.cc", 3, ":")
 
+    def test_old_formats(self):
+        tree = {"common/base/README.md": "# common/base\n",
+                "common/base/release.h": HEADER + "constexpr int kOldestFormat = 4;\n",
+                "common/base/cluster_format.h":
+                    HEADER + "enum class Feature {\n    old = 4,\n    young = 5,\n};\n",
+                "common/base/user.cc": SOURCE + '#include "common/base/cluster_format.h"\n'
+                                                '#include "common/base/release.h"\n'}
+        path = "chunkd/store/bad.cc"
+        self.silent({**tree, path: SOURCE + "auto a = Feature::young;\n"})
+        self.fires({**tree, path: SOURCE + "auto a = Feature::old;\n"}, path, 3, "always holds")
+
     def test_planted_bugs(self):
         bad = HEADER + 'inline bool off() { return planted_bug("x"); }\n'
         self.fires({"common/env/loop.h": bad},
