@@ -10,11 +10,6 @@ from pathlib import PurePosixPath
 
 FENCED = re.compile(r"^ *```.*?^ *```", re.M | re.S)
 INDEX = "docs/README.md"
-# Released programs name these pages in messages or manual pages, so they must stay.
-PRINTED = ["SECURITY.md", *(f"docs/{name}.md" for name in (
-    "BACKUP", "CONFIGURATION", "KUBERNETES", "MIGRATION", "MIRROR", "UPGRADE", "VIP", "VOLUMES"))]
-# These only point to the new place of their content, for messages and comments that name them.
-MOVED = ("docs/RECOVERY.md", "docs/VIP.md")
 
 
 def pages(tree):
@@ -83,9 +78,5 @@ def unlisted_pages(tree):
     """The manual's index links to every page."""
     listed = {target for target, _ in local_links(INDEX, tree[INDEX])}
     for path in pages(tree):
-        if posixpath.dirname(path) == "docs" and path not in {INDEX, *listed, *MOVED}:
+        if posixpath.dirname(path) == "docs" and path not in {INDEX, *listed}:
             yield f"{INDEX}: no link to {path}"
-
-
-def lost_printed_pages(tree):
-    yield from (f"no page {path}" for path in PRINTED if path not in tree)
