@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // BlockRecount: corrects st_blocks of files whose writer was fenced before it committed its writes.
 // It asks the primary of one chunk at a time. A correction changes no time or version and takes no
-// write lease, so the writer can still resume. Needs cluster format 2.
+// write lease, so the writer can still resume.
 // single-thread: the metad loop.
 #pragma once
 

@@ -214,12 +214,6 @@ void ConfigService::write_off_when_surplus(ChunkId chunk) {
     surplus_.emplace_back(leader_.loop.now(), chunk);
 }
 
-bool ConfigService::members_are_sure(const ChunkRow& row) const {
-    return members_have_data(row) && std::ranges::all_of(row.members, [this](NodeId id) {
-               return leader_.loop.now() - chunkds_.nodes.at(id).here_since >= kSurplusKept;
-           });
-}
-
 void ConfigService::write_off_surplus() {
     if (writing_off_) return;
     const Nanos now = leader_.loop.now();
@@ -231,7 +225,7 @@ void ConfigService::write_off_surplus() {
         const auto row = leader_.state.chunk(surplus_.front().second);
         surplus_.pop_front();
         if (!row || row->joiner || row->absent.empty()) continue;
-        if (!members_are_sure(*row)) {
+        if (!members_have_data(*row)) {
             write_off_when_surplus(row->id);
             continue;
         }

@@ -115,7 +115,6 @@ private:
                          Grants answer);
 
     void pass_on_loss(const ChunkRow& old, NodeId primary);
-    bool members_are_sure(const ChunkRow& row) const;
     void write_off_surplus();
 
     Chunkds& chunkds_;
