@@ -177,7 +177,6 @@ void DormantSessions::watch_locks() {
     for (auto& [id, session] : clients_.sessions) {
         LiveSession::Outage& outage = session.outage;
         outage.seems_dead = outage.hung_up && outage.resumes &&
-
                             fencing_.silence(session.last_renewed) > leader_.settings.client_lease;
     }
     locks_.tick();

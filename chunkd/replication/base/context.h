@@ -91,7 +91,6 @@ public:
     virtual Incarnation incarnation() const = 0;
     // Of the cluster: writes wait while the configuration has fewer members.
     virtual uint32_t min_write_replicas() const = 0;
-    // All chunkds understand the features of this format.
     //   I29  With keys a chunkd takes epochs and members from metad alone. Another chunkd's word
     //        only makes it ask.
     virtual bool believes_peers() const = 0;

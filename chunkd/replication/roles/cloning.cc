@@ -108,11 +108,7 @@ void Cloning::fetch(const Piece& piece) {
         if (has_failed(named.code())) return pieces_.push_front(piece);
         if (!named->data.empty()) write(piece, std::move(*named));
     };
-    salvage(origin_,
-            piece.offset,
-            piece.length,
-
-            lead_.guarded(fetched));
+    salvage(origin_, piece.offset, piece.length, lead_.guarded(fetched));
 }
 
 void Cloning::fetch_sums(const Piece& piece) {
