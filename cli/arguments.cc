@@ -66,7 +66,8 @@ CommandSyntax syntax_for(std::string_view named) {
         if (is_named) {
             one.footer = help_examples(command.name);
             for (const Parameter& parameter : parameters_of(command))
-                one.options.push_back({spelling_of(parameter), parameter.word->help});
+                one.options.push_back(
+                    {spelling_of(parameter), parameter.word->help, parameter.is_flag()});
         }
         (is_grouped ? all.commands.back() : all).commands.push_back(std::move(one));
     }

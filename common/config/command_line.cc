@@ -45,7 +45,8 @@ void declare(CLI::App& app, const CommandSyntax& syntax, DeclaredOptions* declar
             added = app.add_option(known)->required(name == option.spelling);
             if (option.spelling.ends_with("...")) added->expected(1, -1)->allow_extra_args();
         } else if (name == option.spelling) {
-            added = app.add_flag(known)->disable_flag_override();
+            added = app.add_flag_callback(known, [] {});  // which checks that a value is boolean
+            added->disable_flag_override(!option.takes_boolean);
         } else {
             added = app.add_option(known)->type_name(option.spelling.substr(name.size() + 1));
             added->multi_option_policy(CLI::MultiOptionPolicy::TakeAll);
@@ -120,6 +121,8 @@ CommandLine parse_command_line(const CommandSyntax& syntax, std::vector<std::str
     CommandLine given;
     given.command = names_of(commands_given(app), " ");
     for (const auto& [name, option] : declared) {
+        const bool is_flag = option->get_expected_max() == 0;
+        if (is_flag && option->count() != 0 && !option->as<bool>()) continue;
         for (const std::string& value : option->results())
             given.values[name].push_back(unshielded(value));
     }

@@ -19,7 +19,8 @@ struct CommandOption {
     // "-h,--help" for two names.
     // A long name with one dash, such as -config, is accepted with one or two.
     std::string spelling;
-    std::string help = {};  // empty: not listed
+    std::string help = {};       // empty: not listed
+    bool takes_boolean = false;  // of a flag: --flag=false counts as its absence
 };
 
 struct CommandSyntax {

@@ -84,6 +84,17 @@ TEST_CASE("operands keep their brackets, and may be named like commands") {
     CHECK(parse_arguments({"raft", "--volume", "v", "transfer"}).given["volume"].text() == "v");
 }
 
+TEST_CASE("a flag takes a boolean value, and the last one counts") {
+    for (const char* off : {"--anyway=false", "--anyway=0", "--anyway=no"}) {
+        const Arguments parsed = parse_arguments({"upgrade", "--anyway", off});
+        CHECK(parsed.exit_status == -1);
+        CHECK(parsed.given["anyway"].is_null());
+    }
+    for (const char* on : {"--anyway", "--anyway=true", "--anyway=1"})
+        CHECK(parse_arguments({"upgrade", on}).given["anyway"].flag());
+    CHECK(parse_arguments({"upgrade", "--anyway=perhaps"}).exit_status == 64);
+}
+
 TEST_CASE("a command with its options") {
     const Arguments up = parse_arguments({"dev", "up", "--chunkds", "5", "--dir", "/x"});
     CHECK(up.exit_status == -1);
