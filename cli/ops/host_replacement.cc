@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <filesystem>
 
 #include "cli/host.h"
 #include "cli/ops/host_retirement.h"
@@ -32,8 +33,10 @@ bool holds_server_key() { return holds_key_of(Role::metad) || holds_key_of(Role:
 std::vector<std::string> data_dirs_of(const std::vector<Json>& chunkds) {
     std::vector<std::string> dirs;
     for (const Json& node : chunkds) {
-        for (const Json& disk : node["disks"].items())
-            dirs.push_back(parent_dir(disk["path"].text()));
+        for (const Json& disk : node["disks"].items()) {
+            const std::filesystem::path store = disk["path"].text();
+            dirs.push_back(store.lexically_normal().parent_path());
+        }
     }
     std::erase(dirs, format("{}/chunkd", kDataDirectory));
     return dirs;
@@ -284,7 +287,9 @@ std::vector<std::string> HostReplacement::data_dirs() const {
     if (!typed_["disks"].is_null() || typed_["anyway"].flag()) return dirs;
     const std::vector<HostMount> mounts = read_mount_table();
     for (const std::string& dir : journal_.data_dirs) {
-        const bool is_mount_point = std::ranges::count(mounts, dir, &HostMount::point) != 0;
+        std::error_code absent;
+        const std::string real = std::filesystem::canonical(dir, absent);
+        const bool is_mount_point = std::ranges::count(mounts, real, &HostMount::point) != 0;
         dirs.push_back(is_mount_point ? data_directory_on(dir) : dir);
     }
     return dirs;
