@@ -31,7 +31,7 @@ OUTPUT_KEYS = [
     (r"lumeofs (sessions|client list)|openapi GET /(sessions|clients)", ".items[]", SESSION),
     (r"openapi GET /upgrade", ".other_clients[]", SESSION),
     (r"lumeofs cluster (start|stop)|openapi \w+ /cluster/stop", "", "cannot_confirm"),
-    (r"openapi GET /stats/series", "", "servers"),
+    (r"openapi GET /stats/series", ".items[]", "servers"),
 ]
 
 
