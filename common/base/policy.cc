@@ -12,6 +12,20 @@ namespace {
 
 constexpr Nanos kSpanMax = 3'650 * kDay;
 
+// Apply reads logged times with this, so its spellings are frozen. Input uses parse_duration().
+std::optional<Nanos> parse_logged_time(std::string_view text) {
+    constexpr std::pair<char, Nanos> kUnits[] = {
+        {'s', kSecond}, {'m', kMinute}, {'h', kHour}, {'d', kDay}};
+    for (const auto& [letter, unit] : kUnits) {
+        if (!text.ends_with(letter)) continue;
+        const auto number = parse_number(text.substr(0, text.size() - 1));
+        if (number && *number <= static_cast<uint64_t>(INT64_MAX / unit)) {
+            return static_cast<Nanos>(*number) * unit;
+        }
+    }
+    return std::nullopt;
+}
+
 // Takes `word` off the front.
 bool skip(std::string_view& text, std::string_view word) {
     if (!text.starts_with(word)) return false;
@@ -137,7 +151,7 @@ std::string span_text(Nanos time) {
 }
 
 Result<Nanos> parse_span(std::string_view text) {
-    const std::optional<Nanos> time = text == "0" ? 0 : parse_time(text);
+    const std::optional<Nanos> time = text == "0" ? 0 : parse_logged_time(text);
     if (time && *time <= kSpanMax) return *time;
     return Status(
         Errc::inval,

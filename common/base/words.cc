@@ -48,19 +48,6 @@ std::optional<uint64_t> parse_number(std::string_view text) {
     return number;
 }
 
-std::optional<Nanos> parse_time(std::string_view text) {
-    constexpr std::pair<char, Nanos> kUnits[] = {
-        {'s', kSecond}, {'m', kMinute}, {'h', kHour}, {'d', kDay}};
-    for (const auto& [letter, unit] : kUnits) {
-        if (!text.ends_with(letter)) continue;
-        const auto number = parse_number(text.substr(0, text.size() - 1));
-        if (number && *number <= static_cast<uint64_t>(INT64_MAX / unit)) {
-            return static_cast<Nanos>(*number) * unit;
-        }
-    }
-    return std::nullopt;
-}
-
 std::string host_of(std::string_view address) {
     return std::string(address.substr(0, address.rfind(':')));
 }

@@ -23,7 +23,6 @@ std::string time_text(Nanos time);                              // "12 s", "6 mi
 std::string date_text(Nanos wall);                              // RFC 3339, in UTC
 std::string count_text(uint64_t count, std::string_view noun);  // "1 chunk", "2 chunks"
 std::optional<uint64_t> parse_number(std::string_view text);
-std::optional<Nanos> parse_time(std::string_view text);  // "90s", "30m", "4h", "7d"
 
 // Of HOST:PORT; port_of() is empty without one.
 std::string host_of(std::string_view address);

@@ -17,7 +17,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
         LFS_ASSERT(*canonical_rule_value(kQuotaBytesName, *limit) == *limit);
     if (const auto time = parse_duration(text))
         LFS_ASSERT(*parse_duration(span_text(*time)) == *time);
-    if (const auto logged = parse_time(text)) LFS_ASSERT(*parse_duration(text) == *logged);
+    if (const auto logged = parse_span(text)) LFS_ASSERT(*parse_duration(text) == *logged);
     if (const auto date = parse_date(text); date && *date >= 0 && *date < 80'000 * kDay)
         LFS_ASSERT(*parse_date(date_text(*date)) == *date - *date % kSecond);
     if (const auto source = parse_source(text)) {

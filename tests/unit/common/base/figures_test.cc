@@ -35,8 +35,6 @@ TEST_CASE("the name of a node leads back to it") {
     CHECK(chunkd_name(parse_node_name("chunkd2")) == "datanode-2");
     for (const char* none : {"", "datanode-", "datanode-0", "master-1x", "-1"})
         CHECK(!parse_node_name(none));
-    CHECK(parse_time("30m") == 30 * kMinute);
-    CHECK(!parse_time("99999999999999999d"));
 }
 
 }  // namespace lumeofs

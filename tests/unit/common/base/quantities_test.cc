@@ -127,7 +127,10 @@ TEST_CASE("every printed value is accepted, and earlier spellings keep their mea
         REQUIRE(*parse_date(date_text(time)) == seconds);
         const uint64_t count = random.below(8'000), unit = random.below(4);
         const std::string span = fmt::format("{}{}", count, "smhd"[unit]);
-        REQUIRE(*parse_duration(span) == *parse_time(span));
+        const Result<Nanos> logged = parse_span(span);
+        REQUIRE(logged.is_ok() == (*parse_duration(span) <= 3'650 * kDay));
+        if (logged) REQUIRE(*parse_duration(span) == *logged);
+        REQUIRE(!parse_span("99999999999999999d"));
         REQUIRE(*parse_size(fmt::format("{}{}", count, "KMGT"[unit])) == count << (10 * unit + 10));
     }
 }
