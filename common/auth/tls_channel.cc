@@ -2,7 +2,6 @@
 #include "common/auth/tls_channel.h"
 
 #include <openssl/err.h>
-#include <openssl/evp.h>
 #include <openssl/ssl.h>
 
 #include <algorithm>
@@ -41,7 +40,7 @@ struct TlsChannel::Hooks {
     }
     static int write(BIO* bio, const char* bytes, size_t count, size_t* taken) {
         const View written = as_view({bytes, count});
-        Bytes& out = of(bio).own_output_;
+        Bytes& out = *of(bio).output_;
         out.insert(out.end(), written.begin(), written.end());
         *taken = count;
         return 1;
@@ -71,20 +70,6 @@ struct TlsChannel::Hooks {
         return 1;
     }
 
-    // A line of the key log is a label, the client's random value and the secret.
-    static void take_secret(const SSL* ssl, const char* line) {
-        const std::string_view text = line;
-        const bool is_diallers = text.starts_with("CLIENT_TRAFFIC_SECRET_0 ");
-        if (!is_diallers && !text.starts_with("SERVER_TRAFFIC_SECRET_0 ")) return;
-        std::array<uint8_t, Secret::kBytes> bytes{};
-        size_t count = 0;
-        const char* hex = line + text.rfind(' ') + 1;
-        if (OPENSSL_hexstr2buf_ex(bytes.data(), bytes.size(), &count, hex, '\0') == 1 &&
-            count == bytes.size())
-            (is_diallers ? of(ssl).dialler_secret_ : of(ssl).listener_secret_).emplace(bytes);
-        OPENSSL_cleanse(bytes.data(), bytes.size());
-    }
-
     static SSL_CTX* new_context(Side side) {
         SSL_CTX* context =
             SSL_CTX_new(side == Side::dialler ? TLS_client_method() : TLS_server_method());
@@ -101,8 +86,7 @@ struct TlsChannel::Hooks {
             return nullptr;
         }
         SSL_CTX_clear_options(context, SSL_OP_ENABLE_MIDDLEBOX_COMPAT | SSL_OP_ALLOW_NO_DHE_KEX);
-        SSL_CTX_set_keylog_callback(context, take_secret);
-        SSL_CTX_set_read_ahead(context, 0);  // the records behind the handshake are ours
+        SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);  // most connections are idle
         SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
         if (side == Side::listener) {
             SSL_CTX_set_psk_find_session_callback(context, find_key);
@@ -127,8 +111,7 @@ struct TlsChannel::Hooks {
 };
 
 TlsChannel::TlsChannel(Side side, const Secret& secret, View name, uint64_t records_per_key)
-    : side_(side),
-      key_(secret.derive("tls")),
+    : key_(secret.derive("tls")),
       name_(name.begin(), name.end()),
       records_per_key_(records_per_key),
       ssl_(Hooks::context_of(side) ? SSL_new(Hooks::context_of(side)) : nullptr, SSL_free) {
@@ -146,6 +129,7 @@ TlsChannel::TlsChannel(Side side, const Secret& secret, View name, uint64_t reco
 // Ok if only bytes are missing. The thread's list of errors is left empty, as OpenSSL wants it.
 Status TlsChannel::failure(int result) {
     if (SSL_get_error(ssl_.get(), result) == SSL_ERROR_WANT_READ) return ok_status();
+    has_failed_ = true;
     const char* reason = ERR_reason_error_string(ERR_peek_error());
     ERR_clear_error();
     return Status(Errc::protocol,
@@ -153,7 +137,6 @@ Status TlsChannel::failure(int result) {
 }
 
 Result<bool> TlsChannel::shake() {
-    if (sealer_) return true;
     if (!ssl_) {
         return Status(
             Errc::protocol,
@@ -166,53 +149,45 @@ Result<bool> TlsChannel::shake() {
     }
     if (SSL_session_reused(ssl_.get()) != 1)
         return Status(Errc::protocol, "TLS: the peer did not use our key");
-    LFS_TRY(start_records());
     return true;
 }
 
-// Without tickets, libssl has used neither traffic key.
-Status TlsChannel::start_records() {
-    const EVP_CIPHER* cipher =
-        EVP_get_cipherbynid(SSL_CIPHER_get_cipher_nid(SSL_get_current_cipher(ssl_.get())));
-    if (cipher == nullptr || !dialler_secret_ || !listener_secret_ ||
-        SSL_has_pending(ssl_.get()) != 0)
-        return Status(Errc::protocol, "TLS: the handshake has given no usable keys");
-    const bool dials = side_ == Side::dialler;
-    sealer_.emplace(cipher, dials ? *dialler_secret_ : *listener_secret_, records_per_key_);
-    opener_.emplace(cipher, dials ? *listener_secret_ : *dialler_secret_);
-    dialler_secret_.reset();
-    listener_secret_.reset();
-    ssl_.reset();
-    return ok_status();
-}
-
-Result<size_t> TlsChannel::open(std::span<const MutableView> places) {
-    if (has_failed_ || !opener_) return Status(Errc::protocol, "TLS: the connection has failed");
-    Result<size_t> count = opener_->open(&given_, places);
-    if (!count) has_failed_ = true;
-    if (opener_->take_update_request()) update_requested_ = true;
+Result<size_t> TlsChannel::open(MutableView place) {
+    const std::lock_guard lock(mutex_);
+    if (has_failed_) return Status(Errc::protocol, "TLS: the connection has failed");
+    size_t count = 0;
+    ERR_clear_error();
+    if (const int result = SSL_read_ex(ssl_.get(), place.data(), place.size(), &count); result != 1)
+        LFS_TRY(failure(result));
     return count;
 }
 
 void TlsChannel::fetch_output(Bytes* out) {
+    const std::lock_guard lock(mutex_);
     out->insert(out->end(), own_output_.begin(), own_output_.end());
     own_output_.clear();
 }
 
-Result<size_t> TlsChannel::seal_into(View plain, MutableView out) {
-    if (has_failed_ || !sealer_) return Status(Errc::protocol, "TLS: cannot encrypt any more data");
-    Result<size_t> count = sealer_->seal(plain, out, update_requested_.exchange(false));
-    if (!count) has_failed_ = true;
-    return count;
-}
-
 Status TlsChannel::seal(View plain, Bytes* out) {
     fetch_output(out);
-    const size_t before = out->size();
-    out->resize(before + RecordSealer::room_for(plain.size()));
-    const Result<size_t> count = seal_into(plain, MutableView(*out).subspan(before));
-    out->resize(before + (count ? *count : 0));
-    return count.status();
+    for (size_t count = 0; !plain.empty(); plain = plain.subspan(count)) {
+        const std::lock_guard lock(mutex_);
+        if (!has_failed_ && records_++ == records_per_key_) {
+            records_ = 1;
+            has_failed_ = SSL_key_update(ssl_.get(), SSL_KEY_UPDATE_NOT_REQUESTED) != 1;
+        }
+        output_ = out;
+        has_failed_ =
+            has_failed_ ||
+            SSL_write_ex(ssl_.get(), plain.data(), std::min(plain.size(), kRecordBytes), &count) !=
+                1;
+        output_ = &own_output_;
+        if (has_failed_) {
+            ERR_clear_error();
+            return Status(Errc::protocol, "TLS: cannot encrypt any more data");
+        }
+    }
+    return ok_status();
 }
 
 }  // namespace lumeofs::auth

@@ -5,21 +5,20 @@
 // name for it, or the handshake fails. There are no tickets and no early data, so nothing can be
 // replayed. Records of today stay closed when the secret is stolen later.
 // After an error the channel is of no use; all that was opened before is good.
-// libssl does the handshake, and tls_records.h the rest. From then on one thread may seal while
-// another opens.
+// After the handshake one thread may seal while another opens: they take turns record by record.
 #pragma once
 
-#include <atomic>
 #include <memory>
-#include <optional>
+#include <mutex>
 
 #include "common/auth/secret.h"
-#include "common/auth/tls_records.h"
 #include "common/base/result.h"
 
 struct ssl_st;
 
 namespace lumeofs::auth {
+
+inline constexpr size_t kRecordBytes = 16 * 1024;  // of content, at most
 
 class TlsChannel {
 public:
@@ -38,33 +37,29 @@ public:
     void give(View sealed) { given_ = sealed; }
     // True: the handshake is over, and the other side has the secret. False: more must come.
     Result<bool> shake();
-    // As RecordOpener::open(). Requires: the handshake is over.
-    Result<size_t> open(std::span<const MutableView> places);
+    // The number of verified bytes that `place` now begins with. 0: more must come.
+    // Requires: the handshake is over.
+    Result<size_t> open(MutableView place);
 
     // The channel's own messages wait until they are fetched. They go before what is sealed next.
     void fetch_output(Bytes* out);
     // Appends. Requires: the handshake is over.
     Status seal(View plain, Bytes* out);
-    // As RecordSealer::seal(). Requires: the handshake is over, and its output was fetched.
-    Result<size_t> seal_into(View plain, MutableView out);
 
 private:
     struct Hooks;  // what OpenSSL calls
     Status failure(int result);
-    Status start_records();
 
-    const Side side_;
     const Secret key_;
     const Bytes name_;
     const uint64_t records_per_key_;
     View given_;
+    std::mutex mutex_;  // guards all below, once the handshake is over
+    std::unique_ptr<ssl_st, void (*)(ssl_st*)> ssl_;
     Bytes own_output_;
-    std::unique_ptr<ssl_st, void (*)(ssl_st*)> ssl_;  // these three until the handshake is over
-    std::optional<Secret> dialler_secret_, listener_secret_;
-    std::optional<RecordSealer> sealer_;
-    std::optional<RecordOpener> opener_;
-    std::atomic<bool> has_failed_ = false;
-    std::atomic<bool> update_requested_ = false;
+    Bytes* output_ = &own_output_;  // where libssl writes
+    uint64_t records_ = 0;          // sealed under the present key
+    bool has_failed_ = false;
 };
 
 }  // namespace lumeofs::auth

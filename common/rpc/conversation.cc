@@ -183,33 +183,26 @@ Status Conversation::hear_sealed(View bytes, std::vector<Frame>* frames) {
         stage_ = Stage::sealed_hello;
         if (listening_) answer(check_caller());
     }
-    if (stage_ == Stage::sealed_hello) LFS_TRY(hear_sealed_hello(frames));
+    if (stage_ == Stage::sealed_hello) LFS_TRY(hear_sealed_hello());
     while (reader_) {
         MutableView places[2];
-        const size_t place_count = reader_->places(places);
-        LFS_ASSIGN(const size_t count, tls_->open({places, place_count}));
+        reader_->places(places);
+        LFS_ASSIGN(const size_t count, tls_->open(places[0]));
         if (count == 0) break;
         LFS_TRY(reader_->filled(count, frames));
     }
     return ok_status();
 }
 
-Status Conversation::hear_sealed_hello(std::vector<Frame>* frames) {
-    sealed_hello_.resize(kMaxHelloBytes + auth::kRecordBytes);
+Status Conversation::hear_sealed_hello() {
+    sealed_hello_.resize(kMaxHelloBytes);
     while (sealed_hello_count_ < kMaxHelloBytes) {
         const MutableView place = MutableView(sealed_hello_).subspan(sealed_hello_count_);
-        LFS_ASSIGN(const size_t count, tls_->open({&place, 1}));
+        LFS_ASSIGN(const size_t count, tls_->open(place));
         if (count == 0) return ok_status();
         sealed_hello_count_ += count;
     }
-    const Bytes heard = std::exchange(sealed_hello_, {});
-    LFS_TRY(hear_answer(View(heard).first(kMaxHelloBytes)));
-    // Frames may follow in the same record.
-    const View rest = View(heard).first(sealed_hello_count_).subspan(kMaxHelloBytes);
-    MutableView places[2];
-    reader_->places(places);
-    std::ranges::copy(rest, places[0].begin());
-    return reader_->filled(rest.size(), frames);
+    return hear_answer(std::exchange(sealed_hello_, {}));
 }
 
 Status Conversation::hear_padding(size_t count, std::vector<Frame>* frames) {
@@ -272,19 +265,16 @@ size_t Conversation::gather(View (&out)[FrameWriter::kMaxPieces]) {
 
 // Few enough bytes to be still in the processor's cache when the kernel copies them.
 View Conversation::seal_frames() {
-    size_t end = 0;
-    while (last_word_.is_ok() && !writer_.empty() && end < kSealedAtOnce) {
+    said_.clear();
+    while (last_word_.is_ok() && !writer_.empty() && said_.size() < kSealedAtOnce) {
         View pieces[FrameWriter::kMaxPieces];
         writer_.gather(pieces);
-        const size_t most = kSealedAtOnce - end / auth::kRecordBytes * auth::kRecordBytes;
+        const size_t most = kSealedAtOnce - said_.size() / auth::kRecordBytes * auth::kRecordBytes;
         const View part = pieces[0].first(std::min(pieces[0].size(), most));
-        said_.resize(std::max(said_.size(), end + auth::RecordSealer::room_for(part.size())));
-        const Result<size_t> count = tls_->seal_into(part, MutableView(said_).subspan(end));
-        last_word_ = count.status();
-        end += count ? *count : 0;
+        last_word_ = tls_->seal(part, &said_);
         writer_.sent(part.size());
     }
-    return View(said_).first(end);
+    return said_;
 }
 
 void Conversation::sent(size_t count) {

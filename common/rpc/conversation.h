@@ -69,7 +69,7 @@ private:
     void begin_frames();
     Status hear_padding(size_t count, std::vector<Frame>* frames);
     void open();
-    Status hear_sealed_hello(std::vector<Frame>* frames);
+    Status hear_sealed_hello();
     View seal_frames();
 
     const Hello own_;
@@ -80,7 +80,7 @@ private:
     Status last_word_;
     Bytes heard_;  // the first bytes; with TLS the place for all sealed ones
     size_t heard_count_ = 0;
-    Bytes sealed_hello_;  // with room for a record behind it
+    Bytes sealed_hello_;
     size_t sealed_hello_count_ = 0;
     size_t padding_count_ = 0;
     size_t segment_bytes_ = 0;

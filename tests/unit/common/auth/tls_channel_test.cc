@@ -32,7 +32,7 @@ Result<std::string> opened(TlsChannel& channel, View sealed) {
     std::string all;
     for (Bytes record(kRecordBytes);;) {
         const MutableView place = record;
-        LFS_ASSIGN(const size_t count, channel.open({&place, 1}));
+        LFS_ASSIGN(const size_t count, channel.open(place));
         if (count == 0) return all;
         all += as_text(place.first(count));
     }
