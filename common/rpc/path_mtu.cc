@@ -17,7 +17,49 @@ Nanos padding_patience(Nanos hellos_took) {
     return std::min(700 * kMillisecond + 2 * hellos_took, 4 * kSecond);
 }
 
+constexpr Nanos kLookForIdleEvery = 10 * kMillisecond;
+
 }  // namespace
+
+// Counts the requests of both sides that have no reply yet.
+class PathMtu::SmallLink final : public Link {
+public:
+    SmallLink(std::shared_ptr<Link> link, Role own) : own_role(own), link_(std::move(link)) {}
+
+    bool is_idle() const { return *open_ <= 0 && waiting() == 0; }
+
+    bool send(Frame frame) override {
+        const int change = change_by(frame);
+        if (!link_->send(std::move(frame))) return false;
+        *open_ += change;
+        return true;
+    }
+    void set_events(LinkEvents events) override {
+        events.on_frame = [open = open_, then = std::move(events.on_frame)](Frame frame) {
+            *open += change_by(frame);
+            if (then) then(std::move(frame));
+        };
+        link_->set_events(std::move(events));
+    }
+    uint64_t waiting() const override { return link_->waiting(); }
+    uint64_t received() const override { return link_->received(); }
+    uint64_t taken() const override { return link_->taken(); }
+    size_t segment_bytes() const override { return link_->segment_bytes(); }
+    void pause(bool paused) override { link_->pause(paused); }
+    void close() override { link_->close(); }
+    const Hello& peer() const override { return link_->peer(); }
+    const std::string& peer_address() const override { return link_->peer_address(); }
+
+    const Role own_role;
+
+private:
+    static int change_by(const Frame& frame) {
+        return frame.kind == FrameKind::push ? 0 : frame.kind == FrameKind::request ? 1 : -1;
+    }
+
+    const std::shared_ptr<Link> link_;
+    const std::shared_ptr<int64_t> open_ = std::make_shared<int64_t>(0);
+};
 
 void PathMtu::test(Attempt attempt, Tested done) {
     attempt.hello.features |= kPadding;
@@ -54,13 +96,13 @@ void PathMtu::connect_small(const std::string& address,
                             Done done) {
     test({address, hello, deadline, kSmallSegmentBytes},
          [=, this](Result<std::shared_ptr<Link>> link, bool) {
-             if (link.is_ok()) {
-                 const auto [path, is_new] = paths_.try_emplace(address);
-                 path->second.hello = hello;
-                 path->second.links.push_back(*link);
-                 if (is_new) probe_later(address);
-             }
-             done(std::move(link));
+             if (!link.is_ok()) return done(std::move(link));
+             auto small = std::make_shared<SmallLink>(std::move(link).value(), hello.role);
+             const auto [path, is_new] = paths_.try_emplace(address);
+             path->second.hello = hello;
+             path->second.links.push_back(small);
+             if (is_new) probe_later(address);
+             done(std::shared_ptr<Link>(std::move(small)));
          });
 }
 
@@ -78,7 +120,7 @@ void PathMtu::probe_later(const std::string& address) {
 
 void PathMtu::probe(const std::string& address) {
     Path& path = paths_.at(address);
-    std::erase_if(path.links, [](const std::weak_ptr<Link>& link) { return link.expired(); });
+    std::erase_if(path.links, [](const auto& link) { return link.expired(); });
     if (path.links.empty()) {
         paths_.erase(address);
         return;
@@ -95,9 +137,7 @@ void PathMtu::probed(const std::string& address, bool has_passed, bool is_lost) 
     if (has_passed) {
         const Path path = std::move(paths_.extract(address).mapped());
         LFS_LOG(info, "connection to {}: full-size packets pass again", address);
-        for (const std::weak_ptr<Link>& weak : path.links) {
-            if (const auto link = weak.lock()) link->close();
-        }
+        for (const auto& link : path.links) close_when_idle(link, loop_.now() + kIdlePatience);
         return;
     }
     int& losses = paths_.at(address).losses;
@@ -109,6 +149,14 @@ void PathMtu::probed(const std::string& address, bool has_passed, bool is_lost) 
             address);
     }
     probe_later(address);
+}
+
+// Other roles repeat an interrupted request, but an administrator's command would fail.
+void PathMtu::close_when_idle(std::weak_ptr<SmallLink> link, Nanos deadline) {
+    const auto small = link.lock();
+    if (!small || small->own_role == Role::admin) return;
+    if (small->is_idle() || loop_.now() >= deadline) return small->close();
+    loop_.after(kLookForIdleEvery, lifetime_.guard([=, this] { close_when_idle(link, deadline); }));
 }
 
 // --- reports

@@ -5,7 +5,8 @@
 //   the hellos pass, but no byte of  ──► that attempt ends, and one with small segments follows;
 //   the padding comes back               so do later connections to that address
 //   small segments are in use        ──► a full-size connection probes the path now and then
-//   a probe passes                   ──► the small connections close, and their users reconnect
+//   a probe passes                   ──► the small connections close when they are idle, and their
+//                                        users reconnect; those of administration stay
 //   kLossesToConfirm losses in a row ──► the black hole is confirmed: it is logged, and the hello
 //                                        of each further probe reports it to the listener
 //
@@ -35,8 +36,9 @@ public:
     static constexpr int kSmallSegmentBytes = 1024;  // with its headers below IPv6's least MTU
     static constexpr int kLossesToConfirm = 5;
     static constexpr Nanos kProbeEvery = 3 * kSecond;
-    static constexpr Nanos kReportEvery = 20 * kSecond;  // probes of a confirmed black hole
-    static constexpr Nanos kReportKept = 50 * kSecond;   // by the listener
+    static constexpr Nanos kReportEvery = 20 * kSecond;   // probes of a confirmed black hole
+    static constexpr Nanos kReportKept = 50 * kSecond;    // by the listener
+    static constexpr Nanos kIdlePatience = 10 * kSecond;  // then a busy link closes too
     static constexpr size_t kMaxReports = 256;
 
     struct Attempt {
@@ -62,9 +64,10 @@ public:
     std::vector<std::string> black_holes() const;
 
 private:
+    class SmallLink;
     struct Path {
         Hello hello;  // of the last connection
-        std::vector<std::weak_ptr<Link>> links;
+        std::vector<std::weak_ptr<SmallLink>> links;
         int losses = 1;  // in a row
     };
     using Tested = std::function<void(Result<std::shared_ptr<Link>>, bool is_lost)>;
@@ -74,6 +77,7 @@ private:
     void probe_later(const std::string& address);
     void probe(const std::string& address);
     void probed(const std::string& address, bool has_passed, bool is_lost);
+    void close_when_idle(std::weak_ptr<SmallLink> link, Nanos deadline);
 
     Loop& loop_;
     const Dial dial_;

@@ -74,7 +74,7 @@ const std::vector<Trouble::Row>& Trouble::kinds() {
         {"lost-frames", kUsual, true, &Trouble::lost_frames, 0},
         {"raft-frames", kUsual, true, &Trouble::raft_frames, 0},
         {"slow-links", kUsual, false, &Trouble::slow_links, 0},
-        {"black-hole", kAlone, false, &Trouble::black_hole, 0},
+        {"black-hole", 12, false, &Trouble::black_hole, 0},
         {"slow-disk", kUsual, false, &Trouble::slow_disk, 0},
         {"slow-processor", kUsual, false, &Trouble::slow_processor, 0},
         {"wall-clock", kUsual, false, &Trouble::wall_clock, kWrongClock},

@@ -14,6 +14,7 @@ namespace lumeofs::path_test {
 namespace {
 
 constexpr sim::ProcessId kCaller = 1, kServer = 2, kThird = 3;
+constexpr uint16_t kHeld = 2;  // a method that the test answers
 using Hosts = std::vector<std::string>;
 
 // A caller that keeps a connection to the server, and knows a third that could relay it.
@@ -24,7 +25,8 @@ struct Path {
               transport(loop, path.network.transport(id, loop), Prng(id)) {
             RpcServerEvents events;
             events.check = [this](const Hello&) { return ++checks, ok_status(); };
-            events.on_request = [](RpcPeer&, RpcRequest request) {
+            events.on_request = [this](RpcPeer&, RpcRequest request) {
+                if (request.method == kHeld) return held.push_back(request.responder);
                 request.responder.reply_ok(std::move(request.body));
             };
             server = std::make_unique<RpcServer>(loop, transport, std::move(events));
@@ -35,6 +37,7 @@ struct Path {
         DetourTransport transport;
         std::unique_ptr<RpcServer> server;
         int checks = 0;
+        std::vector<Responder> held;
     };
 
     Path() {
@@ -83,12 +86,13 @@ struct Path {
     sim::World world{1};
     sim::ClockSkew skew;
     sim::SimNetwork network{world};
+    Hello own;
     int small_paddings = 0, large_paddings = 0, to_lose = 0;
     Host caller{*this, kCaller}, server{*this, kServer}, third{*this, kThird};
     Connector connector{caller.loop,
                         caller.transport,
                         Prng(1),
-                        {.address = "host2:1", .hello = [] { return Hello(); }},
+                        {.address = "host2:1", .hello = [this] { return own; }},
                         {}};
 };
 
@@ -140,6 +144,24 @@ TEST_CASE("path MTU: lost packets are not reported, and leave no small segments"
     CHECK(path.small_paddings == 1);
     CHECK(path.carries_large_frames());
     CHECK(!path.has_small_segments());
+}
+
+TEST_CASE("path MTU: the return to full-size segments waits for an open request") {
+    Path path;
+    Nanos takes = PathMtu::kIdlePatience;
+    bool is_answered = true;
+    SUBCASE("of a client") {}
+    SUBCASE("but not for ever") { takes = kMinute, is_answered = false; }
+    SUBCASE("an administrator keeps the link") { takes = kMinute, path.own.role = Role::admin; }
+    path.to_lose = 1;
+    path.connect();
+    std::optional<Status> outcome;
+    path.connector.call(kHeld, {}, {}, 0, [&](const RpcReply& reply) { outcome = reply.status; });
+    path.run_for(takes);
+    path.server.held.at(0).reply_ok();
+    path.run_for(kSecond);
+    CHECK(outcome.value_or(Status(Errc::timeout)).is_ok() == is_answered);
+    CHECK(path.has_small_segments() == (path.own.role == Role::admin));
 }
 
 TEST_CASE("path MTU: losses are not reported if small packets get lost between them") {
