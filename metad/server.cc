@@ -25,10 +25,12 @@ constexpr Nanos kLookForVipEvery = 200 * kMillisecond;
 // Two WALs of a checkpoint, two segments of the Raft log; of a small disk a quarter.
 constexpr uint64_t kKeptBytes = 2 * kCheckpointBytes + 2 * kRaftSegmentBytes;
 
-// Accepting a connection needs what opening a file needs. Unlike a failed accept, this test also
-// works on a follower, to which nobody connects.
+// Accepting a connection needs what opening two files needs (common/rpc/nng_descriptor.h). Unlike a
+// failed accept, this test also works on a follower, to which nobody connects.
 bool is_short_of_resources(FileSystem& fs, const std::string& data_dir) {
-    return is_shortage(fs.open(data_dir + "/raft/identity", {.read_only = true}).code());
+    const auto open = [&] { return fs.open(data_dir + "/raft/identity", {.read_only = true}); };
+    const auto first = open(), second = open();
+    return is_shortage(first.code()) || is_shortage(second.code());
 }
 
 Json describe_encryption(const EncryptionGate& gate, const std::string& data_dir) {

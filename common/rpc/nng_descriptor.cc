@@ -75,14 +75,20 @@ msghdr message_of(const Span* spans, size_t count, iovec (&parts)[FrameWriter::k
 
 }  // namespace
 
-bool NngDescriptor::open(nng_stream* stream) {
+// A socket that was reset has no peer address any more.
+Status NngDescriptor::open(nng_stream* stream) {
     nng_sockaddr local{};
     nng_sockaddr remote{};
-    if (nng_stream_get_addr(stream, NNG_OPT_LOCADDR, &local) != 0) return false;
-    if (nng_stream_get_addr(stream, NNG_OPT_REMADDR, &remote) != 0) return false;
-    const int found = find_socket(local, remote);
-    if (found >= 0) fd_ = fcntl(found, F_DUPFD_CLOEXEC, 0);
-    return fd_ >= 0;
+    if (nng_stream_get_addr(stream, NNG_OPT_LOCADDR, &local) == 0 &&
+        nng_stream_get_addr(stream, NNG_OPT_REMADDR, &remote) == 0) {
+        errno = 0;
+        const int found = find_socket(local, remote);
+        if (found >= 0) fd_ = fcntl(found, F_DUPFD_CLOEXEC, 0);
+        if (is_open()) return ok_status();
+        if (errno == EMFILE || errno == ENFILE)
+            return Status(Errc::busy, "no file descriptor for the connection");
+    }
+    return Status(Errc::disconnected, "Connection reset");
 }
 
 void NngDescriptor::close() {

@@ -11,6 +11,7 @@
 #include <sys/types.h>
 
 #include "common/base/bytes.h"
+#include "common/base/status.h"
 
 struct nng_stream;
 
@@ -24,7 +25,8 @@ public:
     NngDescriptor(const NngDescriptor&) = delete;
     NngDescriptor& operator=(const NngDescriptor&) = delete;
 
-    bool open(nng_stream* stream);  // false: the process has no descriptor left, or none was found
+    // Errc::busy: the process has no descriptor left. Errc::disconnected: the peer has gone.
+    Status open(nng_stream* stream);
     void adopt(int socket) { fd_ = socket; }  // one that NNG does not know
     void close();
     int fd() const { return fd_; }

@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "common/base/assert.h"
 #include "common/base/words.h"
 #include "common/rpc/keepalive.h"
 
@@ -57,8 +58,8 @@ private:
     void go_on_with_hello(Reception got) {
         if (has_ended()) return;
         const bool has_logged_in = speaker_->is_open() || awaits_padding();
-        if (has_logged_in && !watch_socket())
-            return failed(Status(Errc::busy, "no file descriptor for the connection"));
+        if (const Status watched = has_logged_in ? watch_socket() : ok_status(); !watched.is_ok())
+            return failed(watched);
         deliver(std::move(got));
         if (has_logged_in || has_ended() || !speaker_->last_word().is_ok()) return;
         MutableView places[2];
@@ -88,11 +89,12 @@ private:
         go_on_with_hello(std::move(got));
     }
 
-    bool watch_socket() {
-        if (!socket_.open(stream_.get())) return false;
+    Status watch_socket() {
+        LFS_TRY(socket_.open(stream_.get()));
         enable_keepalive(socket_.fd(), kSendStall);  // NNG can enable it, but cannot set its times
         is_watched_ = hub_->loop.watch(socket_.fd(), guarded([this] { readable(true); }));
-        return is_watched_;
+        LFS_ASSERT(is_watched_);
+        return ok_status();
     }
 
     void send_when_possible() override {

@@ -330,6 +330,24 @@ TEST_CASE("a caller of 0.4.0 gets in, and an older one is refused with the remed
     CHECK(lines.has("is older than release 0.4.0: upgrade that program"));
 }
 
+TEST_CASE("a reset right behind a hello is not taken for a lack of descriptors") {
+    Pair pair(Kind::nng);
+    Lines lines;
+    pair.serve(echo());
+    auto raw = std::make_unique<RawClient>(pair.listening);
+    check_alive(pair);  // the earlier connection has been accepted too
+    pair.server.on([&] {
+        raw->say(encode_hello(hello_of(Role::client)));
+        const linger reset{1, 0};
+        CHECK(setsockopt(raw->fd(), SOL_SOCKET, SO_LINGER, &reset, sizeof reset) == 0);
+        raw.reset();
+    });
+    check_alive(pair);
+    pair.end();
+    CHECK(lines.has("Connection reset"));
+    CHECK(!lines.has("descriptor"));
+}
+
 TEST_CASE("a slow hello is given up, and the server goes on meanwhile") {
     constexpr Nanos kLimit = 1 * kSecond;
     Pair pair(Kind::nng);
