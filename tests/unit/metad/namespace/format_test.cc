@@ -116,7 +116,7 @@ TEST_CASE("format: a release names the step that is missing") {
     const Release release{"3.0", 2, 3};
     CHECK(release.check_format(2).is_ok());
     CHECK(release.check_format(3).is_ok());
-    CHECK(release.check_format(1).text().find("intermediate release") != std::string::npos);
+    CHECK(release.check_format(1).text().find("lumeofs upgrade finish") != std::string::npos);
     CHECK(release.check_format(4).text().find("no way back") != std::string::npos);
 }
 
