@@ -84,6 +84,7 @@ def keep_formats_up_to_2(tree, added_row=""):
         if json.loads(record.read_text())["format"] > 2:
             shutil.rmtree(record.parent)
     edit(tree / "CMakeLists.txt", r"lumeofs VERSION \S+", "lumeofs VERSION 0.2.0")
+    edit(tree / "common/base/release.h", r"kOldestFormat = \d+", "kOldestFormat = 1")
     (tree / "CHANGELOG.md").write_text("## 0.2.0\n")
     edit(tree / "packaging/deb/changelog", r"\(.*?\)", "(0.2.0)")
 
