@@ -322,7 +322,9 @@ void Mount::remember_paths() {
 void Mount::sync_all(const Caller& caller, StatusDone done) {
     pages.collect_all_stores([this, caller, done = std::move(done)] {
         const StatusDone synced = [=, this](const Status& first) {
-            salvage.when_saved([=](const Status& saved) { done(first.is_ok() ? saved : first); });
+            salvage.when_saved([=, this](const Status& saved) {
+                loss_keeper.when_marks_sent([=] { done(first.is_ok() ? saved : first); });
+            });
         };
         flush_all([=, this] { changes.sync(caller, {}, synced); });
     });

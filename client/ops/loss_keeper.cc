@@ -107,7 +107,13 @@ void LossKeeper::on_attributes(InodeId ino, const MetaAnswer& answer) {
 void LossKeeper::end_try(InodeId ino, bool is_refused) {
     sending_.erase(ino);
     if (is_refused) refusals_[ino] = loop_.now() + kMarkAgain;
-    loop_.post(lifetime_.guard([this] { send_marks(); }));
+    loop_.post(lifetime_.guard([this] { when_marks_sent([] {}); }));
+}
+
+void LossKeeper::when_marks_sent(Task done) {
+    waiting_for_marks_.push_back(std::move(done));
+    if (send_marks()) return;
+    for (const Task& waiter : std::exchange(waiting_for_marks_, {})) waiter();
 }
 
 std::vector<InodeId> LossKeeper::marked() const {

@@ -26,6 +26,7 @@ public:
     void tick();
     // False: no mark is on its way to the cluster.
     bool send_marks();
+    void when_marks_sent(Task done);
 
     std::vector<FenceStatus> fences() const;  // with the names of their groups
     std::vector<InodeId> marked() const;      // the first that only this mount knows
@@ -49,6 +50,7 @@ private:
     Inodes& inodes_;
     const ClientOptions& options_;
     std::set<InodeId> sending_;
+    std::vector<Task> waiting_for_marks_;
     InodeId next_;                       // of the present pass over the marks
     std::map<InodeId, Nanos> refusals_;  // the time of the next try
     std::map<Author, Group> groups_;

@@ -171,7 +171,8 @@ TEST_CASE("mapped stores: a refused page is a loss") {
     }
     SUBCASE("no host publishes the file of a program that exits") {
         CHECK(t.local.close(t.handle).code() == Errc::rofs);
-        t.cluster.run_for(3 * kSecond);
+        SUBCASE("soon") { t.cluster.run_for(3 * kSecond); }
+        SUBCASE("after a sync") { REQUIRE(t.local.sync_all().is_ok()); }
         CHECK(t.remote.rename(kRootInode, "f", kRootInode, "g").code() == Errc::io);
     }
 }
