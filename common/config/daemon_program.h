@@ -19,6 +19,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/base/standard_error.h"
 #include "common/config/command_line.h"
 #include "common/config/json_config.h"
 #include "common/env/daemon.h"
@@ -101,7 +102,7 @@ public:
 
     // Says why; the exit status for it.
     int fail(const Status& why) {
-        std::fprintf(stderr, "%s: %s\n", name_, std::string(why.text()).c_str());
+        print_to_stderr(fmt::format("{}: {}\n", name_, why.text()));
         if (config_ && !config_->log.file.empty()) LFS_LOG(error, "ends: {}", why.text());
         exit_status_ = why.code() == Errc::config ? kExitConfig : kExitFailure;
         return exit_status_;

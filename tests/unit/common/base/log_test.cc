@@ -6,16 +6,93 @@
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <csignal>
+#include <filesystem>
 #include <fstream>
+#include <functional>
+#include <sstream>
 #include <string>
 
 #include "common/base/status.h"
 
 using namespace lumeofs;
+
+namespace {
+
+// Runs `act` in a process that logs to a new file. Returns the text of FILE.old and FILE.
+std::string logged_by(const std::function<void(const LogOptions&)>& act) {
+    std::string dir = std::filesystem::temp_directory_path() / "lumeofs-log-XXXXXX";
+    REQUIRE(mkdtemp(dir.data()) != nullptr);
+    const LogOptions options{LogLevel::info, dir + "/log", false, "test"};
+    const pid_t child = fork();
+    if (child == 0) {
+        alarm(20);
+        init_log(options);
+        act(options);
+        _exit(0);
+    }
+    int status = -1;
+    waitpid(child, &status, 0);
+    CHECK(status == 0);
+    std::ostringstream text;
+    for (const std::string& file : {options.file + ".old", options.file}) {
+        if (std::filesystem::is_regular_file(file)) text << std::ifstream(file).rdbuf();
+    }
+    std::filesystem::remove_all(dir);
+    return text.str();
+}
+
+void replace_by_fifo(const std::string& file) {
+    std::filesystem::rename(file, file + ".old");
+    mkfifo(file.c_str(), 0600);
+}
+
+}  // namespace
+
+TEST_CASE("log: a file that cannot be reopened is reported once, and the old one stays") {
+    const std::string text = logged_by([](const LogOptions& options) {
+        replace_by_fifo(options.file);
+        reopen_log();
+        reopen_log();
+        log_line(LogLevel::info, "last");
+    });
+    CHECK(text.find("cannot open the log file") != std::string::npos);
+    CHECK(std::ranges::count(text, '\n') == 2);
+    CHECK(text.ends_with(" last\n"));
+}
+
+TEST_CASE("log: a hung file does not keep a process from logging, reopening or ending") {
+    logged_by([](const LogOptions& options) {
+        replace_by_fifo(options.file);
+        std::ignore = open(options.file.c_str(), O_RDWR);  // a reader that never reads
+        reopen_log();
+        for (int i = 0; i < 1000; ++i) log_line(LogLevel::info, std::string(9000, 'x'));
+        reopen_log();
+        init_log(options);
+    });
+}
+
+TEST_CASE("log: a full disk costs lines, which are counted, and a torn line is ended") {
+    const std::string text = logged_by([](const LogOptions&) {
+        signal(SIGXFSZ, SIG_IGN);
+        rlimit limit{};
+        getrlimit(RLIMIT_FSIZE, &limit);
+        const rlimit full{50, limit.rlim_max};
+        setrlimit(RLIMIT_FSIZE, &full);
+        for (int i = 0; i < 3; ++i) log_line(LogLevel::info, std::string(100, 'x'));
+        setrlimit(RLIMIT_FSIZE, &limit);
+        reopen_log();
+        log_line(LogLevel::info, "last");
+    });
+    CHECK(text.find('\n') == 50);
+    CHECK(text.find("the log did not take 3 lines\n") != std::string::npos);
+    CHECK(text.ends_with(" last\n"));
+}
 
 TEST_CASE("log: a name stays inside one printable line, in text and in JSON") {
     for (const bool json : {false, true}) {
