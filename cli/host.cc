@@ -95,6 +95,10 @@ bool start_in_background(const HostDaemon& daemon) {
 
 }  // namespace
 
+std::string default_data_directory(Role daemon) {
+    return fmt::format("{}/{}", kDataDirectory, role_name(daemon));
+}
+
 Result<std::string> own_address(const std::string& peer) {
     std::vector<std::string> found;
     ifaddrs* all = nullptr;

@@ -18,6 +18,7 @@ inline constexpr std::string_view kDataDirectory = "/var/lib/lumeofs";
 inline constexpr std::string_view kBackupDirectory = "/var/backups/lumeofs";
 inline constexpr std::string_view kLogDirectory = "/var/log/lumeofs";
 
+std::string default_data_directory(Role daemon);
 // A directory of --disks is not ours, so it gets one that is.
 inline std::string data_directory_on(const std::string& disk) { return disk + "/lumeofs"; }
 

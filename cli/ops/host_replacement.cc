@@ -38,7 +38,7 @@ std::vector<std::string> data_dirs_of(const std::vector<Json>& chunkds) {
             dirs.push_back(store.lexically_normal().parent_path());
         }
     }
-    std::erase(dirs, format("{}/chunkd", kDataDirectory));
+    std::erase(dirs, default_data_directory(Role::chunkd));
     return dirs;
 }
 
@@ -226,7 +226,7 @@ std::vector<Json> HostReplacement::describe(Step step) const {
             const std::string dirs = format("{}", fmt::join(data_dirs(), ", "));
             return line(format("start a chunk server on the new host{}, with its data in {}",
                                journal_.zone.empty() ? "" : " in the zone " + journal_.zone,
-                               dirs.empty() ? std::string(kDataDirectory) : dirs));
+                               dirs.empty() ? default_data_directory(Role::chunkd) : dirs));
         }
         case Step::join_metad:
             return line(format("start a {} metadata server on the new host",

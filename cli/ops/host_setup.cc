@@ -168,8 +168,7 @@ std::vector<std::string> HostSetup::data_dirs(Role role) const {
         if (const Json old = configuration_of(role)["data_dir"]; !old.is_null())
             return {old.text()};
     }
-    if (role == Role::metad || !names_data_dirs())
-        return {format("{}/{}", kDataDirectory, role_name(role))};
+    if (role == Role::metad || !names_data_dirs()) return {default_data_directory(role)};
     std::vector<std::string> dirs;
     for (const std::string& disk : list_items(call_["disks"]))
         dirs.push_back(data_directory_on(absolute_path(disk)));

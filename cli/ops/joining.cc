@@ -78,7 +78,7 @@ struct Daemon {
         if (!check_absent(daemon.config_file).is_ok() || !check_absent(by_name).is_ok())
             return daemon;
         LFS_ASSIGN(daemon.address, address_of(call, ""));
-        daemon.data_dir = call["data"].is_null() ? format("{}/{}", kDataDirectory, role_name(role))
+        daemon.data_dir = call["data"].is_null() ? default_data_directory(role)
                                                  : absolute_path(call["data"].text());
         if (is_encrypted) LFS_TRY(check_encrypted(daemon.data_dir));
         LFS_TRY(make_daemons_directory(daemon.data_dir, 0700));
