@@ -26,7 +26,9 @@ Call::Call(const Json& given, std::vector<std::string> metads)
     const std::string place = dir.empty() ? default_dev_dir() : absolute_path(dir);
     const auto shape = load_shape(place);
     if (shape) {
+        // Also if it is stopped: an order that is meant for it must not reach a joined cluster.
         metads_ = metads_of(*shape);
+        if (dir.empty()) default_test_dir_ = place;
         if (key_file_.empty()) key_file_ = shape->secure ? dev_key_file(place, "admin") : "none";
         return;
     }
@@ -182,6 +184,14 @@ int Call::complain(const ApiAnswer& error) const {
                    "lumeofs: which cluster? Give --metads HOST:PORT,…, set LUMEOFS_METADS, or give "
                    "--dir DIR of a local one: {}\n",
                    guess_);
+    }
+    if (error.error_code() == "no_leader" && !default_test_dir_.empty()) {
+        fmt::print(
+            stderr,
+            "lumeofs: this command is for the local test cluster in {}, which `lumeofs dev "
+            "up` starts. For another cluster, give --metads, or delete the test cluster with "
+            "`lumeofs dev down --purge`\n",
+            default_test_dir_);
     }
     if (nobody) return kExitUnreachable;
     return error.status == 400 || error.status == 413 ? kExitUsage : kExitTrouble;

@@ -55,7 +55,8 @@ public:
 private:
     const Json given_;
     std::vector<std::string> metads_;
-    std::string guess_;  // why metads_ is only a guess
+    std::string guess_;             // why metads_ is only a guess
+    std::string default_test_dir_;  // of the test cluster, if it is used without --dir
     Status metads_file_error_;
     bool is_metads_file_private_ = false;
     std::string key_file_;
