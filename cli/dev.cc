@@ -479,9 +479,7 @@ int with_daemon(const DevOptions& options, int (*act)(const Place&, const DevDae
     if (!place) return trouble(place.status());
     std::string names;
     for (const DevDaemon& daemon : with_gateway(*place)) {
-        const NodeId node = parse_node_name(options.name);
-        if (node ? daemon.node == node.value : daemon.name == options.name)
-            return act(*place, daemon);
+        if (daemon.is_called(options.name)) return act(*place, daemon);
         names += " " + daemon.name;
     }
     return trouble(Status(Errc::inval, "no daemon '" + options.name + "'; known:" + names));

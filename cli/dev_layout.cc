@@ -11,6 +11,7 @@
 
 #include "cli/process.h"
 #include "common/admin/json.h"
+#include "common/base/node_role.h"
 #include "common/base/text.h"
 #include "common/env/whole_file.h"
 
@@ -75,6 +76,11 @@ DevDaemon daemon_of(const std::string& dir,
 }
 
 }  // namespace
+
+bool DevDaemon::is_called(const std::string& text) const {
+    const NodeId id = parse_node_name_as(text, role == "metad");
+    return id ? id.value == node : text == name;
+}
 
 Status check_shape(const DevShape& shape) {
     if (shape.metads != 1 && shape.metads != 3 && shape.metads != 5) {

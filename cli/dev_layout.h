@@ -39,6 +39,8 @@ struct DevDaemon {
     std::string config_file, pid_file, log_file, data_dir;
     std::string config;                  // JSON text
     std::vector<std::string> arguments;  // they include config_file
+
+    bool is_called(const std::string& text) const;
 };
 
 // Errc::config with a clear text for a shape that cannot be.

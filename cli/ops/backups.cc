@@ -9,6 +9,7 @@
 #include "cli/process.h"
 #include "common/backup/folder.h"
 #include "common/backup/target.h"
+#include "common/base/node_role.h"
 #include "common/base/quantities.h"
 #include "common/base/text.h"
 #include "common/env/daemon.h"
@@ -56,7 +57,7 @@ Result<std::string> choose_metad(Call& call, const std::set<std::string>& busy, 
     const std::string refusal = metads.empty() ? "none is known" : metads[0].error_text();
     std::erase_if(metads, [&named](const ApiAnswer& one) {
         const NodeId id = parse_node_name(one.json["node_id"].text());
-        return !one.is_ok() || (!named.empty() && id != parse_node_name(named));
+        return !one.is_ok() || (!named.empty() && id != parse_metad_name(named));
     });
     if (metads.empty()) {
         return Status(Errc::unavailable,

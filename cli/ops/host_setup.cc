@@ -218,7 +218,7 @@ Status HostSetup::plan_encryption(Role role) const {
 
 Status HostSetup::plan_metad(const Json& offer) {
     const std::vector<Json> members = offer["metads"].items();
-    const uint64_t replaced = parse_node_name(call_["replace"].text()).value;
+    const uint64_t replaced = replaced_metad(call_).value;
     const auto votes = std::ranges::count_if(members, [replaced](const Json& one) {
         return one["votes"].flag() && one["node_id"].number() != replaced;
     });
@@ -579,7 +579,7 @@ Result<Json> join_with_host(Call& call, const Invitation& invitation, const Json
     HostSetup setup(call, role_of(goes_on ? *begun : offer["role"].text()));
     LFS_TRY(setup.plan(offer, invitation.metads[0]));
     if (!goes_on) {
-        const NodeId replaced = parse_node_name(call["replace"].text());
+        const NodeId replaced = replaced_metad(call);
         LFS_ASSIGN(const Enrolment given,
                    enrol_with(invitation, replaced ? Json(replaced.value) : Json()));
         LFS_TRY(setup.write(given));

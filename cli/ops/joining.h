@@ -6,6 +6,7 @@
 
 #include "cli/call.h"
 #include "common/auth/keyrings.h"
+#include "common/base/node_role.h"
 
 namespace lumeofs::cli {
 
@@ -58,5 +59,8 @@ Status fetch_certificate(Call& cluster, const std::string& address);
 bool is_setup_unfinished();
 Result<Json> found_on_host(Call& call);
 Result<Json> join_with_host(Call& call, const Invitation& invitation, const Json& offer);
+
+// The metad that --replace names; 0: none.
+inline NodeId replaced_metad(const Call& call) { return parse_metad_name(call["replace"].text()); }
 
 }  // namespace lumeofs::cli

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The group of the metads: who belongs to it, who leads, and its log.
-#include "common/base/words.h"
+#include "common/base/node_role.h"
 #include "metad/admin/health/volume_trouble.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/not_yet.h"
@@ -48,8 +48,7 @@ Json group_json(const Here& here) {
 }
 
 Result<NodeId> metad_named(const std::string& text) {
-    const NodeId id = parse_node_name(text);
-    if (id && (text.starts_with('m') || parse_number(text))) return id;
+    if (const NodeId id = parse_metad_name(text)) return id;
     return Status(
         Errc::inval,
         "specify a metadata server by node_id or by a name such as master-1, not '" + text + "'");

@@ -3,7 +3,7 @@
 
 #include <fmt/format.h>
 
-#include "common/base/words.h"
+#include "common/base/node_role.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -12,8 +12,7 @@ Result<NamedNode> find_among(const Leader& leader, const std::string& text, bool
     const NodeId number = parse_node_name(text);
     std::vector<NamedNode> found;
     const auto look = [&](NamedNode node, const std::string& address) {
-        const bool other_role = !parse_number(text) && text.starts_with('m') != node.is_metad;
-        if (number ? node.id == number && !other_role
+        if (number ? node.id == parse_node_name_as(text, node.is_metad)
                    : text == address || text == host_of(address)) {
             found.push_back(node);
         }
@@ -28,6 +27,13 @@ Result<NamedNode> find_among(const Leader& leader, const std::string& text, bool
     if (!found.empty())
         return Status(Errc::inval,
                       "several nodes are at " + text + ": name one of `lumeofs nodes`");
+    // chunkd-N is the node with the ID N, and is easily mistaken for datanode-N.
+    if (text.starts_with("chunkd-")) {
+        const std::string meant = "datanode-" + number.to_string();
+        if (find_among(leader, meant, false).is_ok())
+            return Status(Errc::noent,
+                          "there is no node '" + text + "'; did you mean " + meant + "?");
+    }
     return Status(Errc::noent,
                   fmt::format("there is no {} '{}': `lumeofs nodes` lists them{}",
                               metads ? "node" : "chunkd",

@@ -2,7 +2,7 @@
 // The map: volumes are made, named, moved and deleted; metads host them, or do not.
 #include <cstring>
 
-#include "common/base/words.h"
+#include "common/base/node_role.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/not_yet.h"
 #include "metad/namespace/records/volumes.h"
@@ -45,8 +45,8 @@ Result<Volume> volume_to_change(const VolumeMap& map, const std::string& name) {
 }
 
 Result<NodeId> metad_called(const Leader& leader, const std::string& text) {
-    const NodeId id = parse_node_name(text);
-    if (!text.starts_with('d') && !leader.cluster->address_of(id).empty()) return id;
+    const NodeId id = parse_metad_name(text);
+    if (!leader.cluster->address_of(id).empty()) return id;
     return Status(Errc::not_found,
                   "there is no metad '" + text + "': `lumeofs raft members` lists them");
 }

@@ -13,6 +13,19 @@
 using namespace lumeofs;
 using namespace lumeofs::cli;
 
+TEST_CASE("a name never leads to a daemon of the other role") {
+    const auto named = [](const std::string& name) {
+        std::string found;
+        for (const DevDaemon& daemon : daemons_of("/dir", {})) {
+            if (daemon.is_called(name)) found += daemon.name;
+        }
+        return found;
+    };
+    for (const char* name : {"metad2", "metad-2", "master-2", "2"}) CHECK(named(name) == "metad2");
+    for (const char* name : {"chunkd2", "datanode-2", "102"}) CHECK(named(name) == "chunkd2");
+    for (const char* name : {"chunkd-2", "metad102", "master-102", ""}) CHECK(named(name) == "");
+}
+
 TEST_CASE("every daemon has its own node, port and files") {
     DevShape shape;
     shape.metads = 5;
