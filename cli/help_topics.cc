@@ -92,6 +92,7 @@ constexpr std::string_view kExamples[] = {
 
 // The names that other tools have for a command.
 constexpr std::pair<std::string_view, std::string_view> kSynonyms[] = {
+    {"chunkds", "nodes"},
     {"cp", "clone"},
     {"df", "status"},
     {"du", "dirstat"},
@@ -100,6 +101,9 @@ constexpr std::pair<std::string_view, std::string_view> kSynonyms[] = {
     {"health", "status"},
     {"help", "--help"},
     {"list", "ls"},
+    {"log", "events"},
+    {"logs", "events"},
+    {"metads", "nodes"},
     {"put", "upload"},
     {"stat", "file info"},
     {"version", "--version"},
@@ -143,6 +147,8 @@ std::string help_examples(std::string_view command) {
 }
 
 std::string command_advice(std::string_view typed) {
+    if (typed == "mount" || typed == "umount" || typed == "unmount")
+        return "; use mount(8) and umount(8); see docs/MOUNTING.md";
     const std::vector<std::string_view> nearest = nearest_commands(typed);
     if (nearest.empty()) return " (see lumeofs --help)";
     return fmt::format("; did you mean `lumeofs {}`?", fmt::join(nearest, "` or `lumeofs "));

@@ -62,6 +62,10 @@ TEST_CASE("an unknown command names the nearest one") {
         {"du", "dirstat"},
         {"fsck", "verify"},
         {"help", "--help"},
+        {"metads", "nodes"},
+        {"chunkds", "nodes"},
+        {"log", "events"},
+        {"logs", "events"},
         {"stauts", "status"},
         {"snapshots", "snapshot"},
         {"restore", "trash restore` or `lumeofs backup restore"}};
@@ -73,6 +77,8 @@ TEST_CASE("an unknown command names the nearest one") {
     }
     for (const std::string typed : {"nonsense", "xy", ""})
         CHECK(parse_arguments({typed}).text.ends_with("'" + typed + "' (see lumeofs --help)\n"));
+    for (const std::string typed : {"mount", "umount", "unmount"})
+        CHECK(parse_arguments({typed}).text.ends_with("umount(8); see docs/MOUNTING.md\n"));
 }
 
 TEST_CASE("operands keep their brackets, and may be named like commands") {
