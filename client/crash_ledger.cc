@@ -299,7 +299,7 @@ void CrashLedger::note_metads() {
 void CrashLedger::opened(HandleId id) {
     const HandlePtr file = mount_.handle(id);
     if (!file) return;
-    const bool is_lost = file->inode && file->inode->lost;
+    const bool is_lost = file->is_lost();
     records_[0].values[kLastHandle] = mount_.inodes_.last_handle();
     const Slot view = file->is_view() ? add_view(file->ino) : 0;
     const uint64_t user = file->author ? uint64_t{file->author->uid} + 1 : 0;
@@ -409,8 +409,7 @@ void CrashLedger::note_time() {
 void CrashLedger::note_lost_handles() {
     for (const auto& [id, slots] : handles_) {
         const HandlePtr file = mount_.handle(id);
-        if (file && file->inode && file->inode->lost && slots.first != 0)
-            records_[slots.first].values[kIsLost] = 1;
+        if (file && file->is_lost() && slots.first != 0) records_[slots.first].values[kIsLost] = 1;
     }
 }
 

@@ -46,8 +46,8 @@ std::string Drain::step() {
     for (const auto& [ino, inode] : Inodes::Table(mount_.inodes_.all())) {
         const bool has_pages = !mount_.pages.give_up(inode);
         const bool writes = inode->lease.writes();
-        if (!has_pages && writes && inode->waiters.empty() && !may_be_appending(ino))
-            mount_.leases_.wind_down(inode);
+        if (!has_pages && writes && !inode->lease.has_waiters() && !may_be_appending(ino))
+            mount_.leases_.return_lease(inode);
         if (has_pages || writes || inode->busy() || inode->opens.asking)
             awaited = with_cause("inode " + ino.to_string(), mount_.waits_for(ino));
     }

@@ -425,7 +425,7 @@ void Mount::stop(Nanos patience, StatusDone done, std::function<bool()> keeps_tr
     atimes_.tell();
     const Inodes::Table inodes = inodes_.all();
     for (const auto& [ino, inode] : inodes) {
-        if (inode->lease.held()) leases_.wind_down(inode);
+        if (inode->lease.held()) leases_.return_lease(inode);
     }
     const auto cleaned =
         [this, patience, before = losses().counts(), done = std::move(done)](Status status) {

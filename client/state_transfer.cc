@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "client/inode/admission.h"
 #include "client/mount.h"
 #include "client/rpc/convert.h"
 #include "client/saved_losses.h"
@@ -100,7 +101,7 @@ void StateTransfer::save_handles(wire::SavedClientT* state) const {
             continue;
         }
         const Inode& inode = *file->inode;
-        saved.lost = inode.lost;
+        saved.lost = inode.is_lost();
         saved.has_author = file->author.has_value();
         saved.author_group = file->author.value_or(Author()).group;
         saved.author_uid = file->author.value_or(Author()).uid;
@@ -182,7 +183,7 @@ void StateTransfer::restore_handles(const wire::SavedClientT& state) {
         if (is_lost && !lost.contains(file->ino)) lost[file->ino] = inodes.unlisted(file->ino);
         file->inode = is_lost ? lost.at(file->ino) : inodes.obtain(file->ino);
         Inode& inode = *file->inode;
-        inode.lost = is_lost;
+        if (is_lost) inode.lease.file_lost();
         inode.pages.has_stores |= saved->has_stores;
         inode.opens.count(*file);
         if (saved->attr) inode.opens.attr = to_attr(*saved->attr);
@@ -199,7 +200,7 @@ void StateTransfer::restore_handles(const wire::SavedClientT& state) {
 // The leader does not know of these opens, so both kinds of successor repeat them.
 void StateTransfer::restore_view_file(const HandlePtr& file) {
     file->inode = mount_.inodes_.unlisted(file->ino);
-    file->inode->lost = true;
+    file->inode->lease.file_lost();
     ++*views_reopening_;
     const auto opened =
         [&inodes = mount_.inodes_, file, left = views_reopening_](const Result<Opened>& again) {
@@ -214,14 +215,13 @@ void StateTransfer::restore_view_file(const HandlePtr& file) {
 // The kernel may have dirty pages, which would overwrite what others have written since. So the
 // first operation under the write lease checks for that, and none runs before the file is open.
 void StateTransfer::reopen(const InodePtr& inode, Nanos alive_at) {
-    const auto lose = [&leases = mount_.leases_, inode](const char* how) {
-        if (inode->lost) return;
+    const auto lose = unless_lost(inode, [&leases = mount_.leases_, inode](const char* how) {
         LFS_LOG(error,
                 "inode {} was {} during the restart: its handles fail",
                 inode->ino.to_string(),
                 how);
         leases.abandon(inode->ino);
-    };
+    });
     // A mapping keeps its handle, and its pages are written back before that is released.
     const auto may_have_old_pages =
         [&inodes = mount_.inodes_, inode, last = mount_.inodes_.last_handle()] {
@@ -239,13 +239,13 @@ void StateTransfer::reopen(const InodePtr& inode, Nanos alive_at) {
             lose("changed by another client");
         end();
     };
-    inode->exclusive = true;
+    inode->lease.reopen_began();
     if (inode->opens.mappers > 0)
         mount_.leases_.need_alone(
             inode, [lose](const Status&) { lose("lost"); }, check);
     mount_.pages.drop_inherited(inode);
     mount_.files.reopen(inode, [inode, lose](const Status& opened) {
-        inode->exclusive = false;
+        inode->lease.reopen_ended();
         if (!opened.is_ok()) lose("lost");
     });
 }

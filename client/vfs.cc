@@ -6,6 +6,7 @@
 
 #include <utility>
 
+#include "client/inode/admission.h"
 #include "client/mount.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
@@ -265,13 +266,13 @@ void Vfs::getattr(Caller caller, InodeId ino, HandleId handle, Done<Attr> done) 
         return mount_->kernel().wait_at_gate(ino,
                                              [=, this] { getattr(caller, ino, handle, done); });
     const HandlePtr file = mount_->handle(handle);
-    const bool lost = file && file->inode && file->inode->lost;
+    const bool lost = file && file->is_lost();
     if (const auto attr = lost ? std::nullopt : mount_->attributes.known(caller, ino)) {
         mount_->tracker.count("getattr", ino);
         return done(mount_->attributes.lent(caller, *attr));
     }
     done = mount_->tracker.track<Attr>(caller, "getattr", ino, std::move(done));
-    if (lost) return done(Errc::io);
+    if (lost) return done(file_lost_error());
     mount_->attributes.getattr(caller, ino, std::move(done));
 }
 
@@ -280,7 +281,7 @@ void Vfs::setattr(
     done = mount_->tracker.track<Attr>(caller, "setattr", ino, std::move(done));
     const HandlePtr file = mount_->handle(handle);
     const auto set = [=, this](const SetAttrs& counted) {
-        if (file && file->inode && file->inode->lost) return done(Errc::io);
+        if (file && file->inode && !admit(*file->inode, done)) return;
         if (Status may = mount_->lost_locks.check(caller.pid); !may.is_ok()) return done(may);
         if (caller.waits()) mount_->attributes.setattr(caller, ino, counted, done);
     };
@@ -540,9 +541,8 @@ void Vfs::lock(Caller caller, HandleId handle, Lock lock, LockWish wish, Done<Lo
     lock.handle = handle;
     StatusDone go = [=, this](const Status& waited) {
         if (!waited.is_ok()) return done(waited);
-        file->inode->lost&& lock.type != LockType::none
-            ? done(Errc::io)
-            : change_lock(*mount_, caller, file->ino, lock, wish, done);
+        if (lock.type != LockType::none && !admit(*file->inode, done)) return;
+        change_lock(*mount_, caller, file->ino, lock, wish, done);
     };
     if (wish == LockWish::test || !mount_->locks.ends_writing(file->ino, lock)) return go(Status());
     go = mount_->tracker.track_status(caller, "unlock", file->ino, go);

@@ -58,12 +58,12 @@ EarlyWrites Flusher::end_early_writes(const InodePtr& inode, const MetaAnswer& a
 void Flusher::finish_early_write(const InodePtr& inode,
                                  const ChunkPtr& spare,
                                  const EarlyWrites::Answered& write) {
-    if (inode->reclaim != Reclaim::none) return;  // suspended
+    if (inode->lease.reclaiming()) return;  // suspended
     const auto& [piece, reached] = write;
     const bool is_in_file = writable_chunk(*inode, piece.offset, piece.data.size()) == spare;
     const bool counts = reached.is_ok() && is_in_file;
     if (counts) inode->unwritten.chunks.reached(*spare, *reached);
-    if (counts || inode->lost || !inode->held || reached.code() == Errc::no_session)
+    if (counts || inode->is_lost() || !inode->held || reached.code() == Errc::no_session)
         return piece_done(inode, piece, reached.status());
     send_piece(inode, piece);
 }

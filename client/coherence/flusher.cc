@@ -6,6 +6,7 @@
 
 #include "client/base/layout.h"
 #include "client/base/op_tracker.h"
+#include "client/inode/admission.h"
 #include "client/rpc/convert.h"
 #include "common/base/log.h"
 #include "common/wire/bounds.h"
@@ -42,7 +43,7 @@ Flusher::Flusher(OwnLoop& loop,
                 [this](const InodePtr& inode, const auto& piece) { send_piece(inode, piece); }}) {}
 
 void Flusher::flush(const InodePtr& inode, bool data_only, StatusDone done) {
-    if (inode->lost) return done(Status(Errc::io, "the session was ended"));
+    if (!admit(*inode, done)) return;
     skip_empty_commit(*inode);
     if (!inode->dirty() && !inode->lease.releasing()) return done(ok_status());
     inode->unwritten.flush_requested(data_only, std::move(done));
@@ -102,8 +103,8 @@ uint64_t Flusher::write_back(const InodePtr& inode, T op, MetaDone done) {
         done(std::move(answer));
     });
     const bool streams = inode->opens.handles > 0 && !inode->held->small();
-    const bool is_awaited = !inode->waiters.empty() || !inode->readers.empty();
-    if (streams || is_awaited || inode->revoked || inode->unwritten.is_awaited())
+    const bool is_awaited = inode->lease.has_waiters() || inode->lease.has_readers();
+    if (streams || is_awaited || inode->lease.is_revoked() || inode->unwritten.is_awaited())
         names_.log().hurry(names_.log().end());
     return 0;
 }
@@ -134,7 +135,7 @@ void Flusher::pump(const InodePtr& at) {
 
 void Flusher::send_pieces(const InodePtr& inode) {
     Unwritten& changes = inode->unwritten;
-    const uint64_t due = changes.due(inode->lease.winding());
+    const uint64_t due = changes.due(inode->lease.returning());
     if (!changes.allocation.parked().empty() && !changes.allocation.under_way()) allocate(inode);
     if (batches_.advance(inode, due > 0)) return;
     while (const auto piece = changes.take_piece(due)) send_piece(inode, *piece);
@@ -163,9 +164,9 @@ void Flusher::send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece)
                   piece.offset % kChunkSize,
                   piece.data,
                   [this, inode, chunk, piece](const Result<WriteName>& reached) {
-                      if (inode->reclaim != Reclaim::none) return;  // suspended
+                      if (inode->lease.reclaiming()) return;  // suspended
                       if (reached.is_ok()) inode->unwritten.chunks.reached(*chunk, *reached);
-                      if (reached.code() == Errc::conflict && inode->held && !inode->lost)
+                      if (reached.code() == Errc::conflict && inode->held && !inode->is_lost())
                           return send_piece(inode, piece);
                       piece_done(inode, piece, reached.status());
                   });
@@ -174,8 +175,9 @@ void Flusher::send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece)
 void Flusher::piece_done(const InodePtr& inode,
                          const WriteBuffer::Piece& piece,
                          const Status& status) {
-    if (!status.is_ok() && !inode->lost) events_.on_failure(*inode, status.code());
-    Held* held = inode->lost ? nullptr : inode->held.get();
+    const bool is_live = !inode->is_lost();
+    if (!status.is_ok() && is_live) events_.on_failure(*inode, status.code());
+    Held* held = is_live ? inode->held.get() : nullptr;
     const bool is_in_tail = held != nullptr && status.is_ok() && piece.end() > held->tail_start();
     inode->unwritten.piece_ended(piece, is_in_tail, loop_.now());
     if (held != nullptr) {
@@ -192,7 +194,7 @@ void Flusher::piece_done(const InodePtr& inode,
             inode->unwritten.touch();
         }
     }
-    if (!status.is_ok() && !inode->lost) {
+    if (!status.is_ok() && is_live) {
         const bool gone = status.code() == Errc::noent || status.code() == Errc::stale;
         record_error(*inode, gone ? Status(Errc::io, "the chunk is gone") : status);
         batches_.on_write_failed(inode);
@@ -200,12 +202,12 @@ void Flusher::piece_done(const InodePtr& inode,
     account(inode);
     // Only a commit frees the memory of the tail.
     const bool commits = tail_bytes_ >= dirty_limit_ / 4 && !inode->unwritten.tail().empty() &&
-                         !inode->unwritten.is_awaited() && !inode->lease.winding();
+                         !inode->unwritten.is_awaited() && !inode->lease.returning();
     commits ? flush(inode, true, [](const Status&) {}) : pump(inode);
 }
 
 void Flusher::suspend(Inode& inode, Reclaim reclaim) {
-    inode.reclaim = std::max(inode.reclaim, reclaim);
+    inode.lease.reclaim_began(reclaim);
     inode.unwritten.allocation.cancel();
     chunks_.fail_writes(inode.ino);
 }
@@ -243,11 +245,11 @@ void Flusher::allocate(const InodePtr& inode) {
 
 void Flusher::on_allocated(const InodePtr& inode, const MetaAnswer& answer, bool took_spare) {
     Held* held = inode->held.get();
-    if (inode->lost || held == nullptr) return;
+    if (inode->is_lost() || held == nullptr) return;
     const Errc code = answer.status.code();
-    if (!answer.status.is_ok() && inode->reclaim != Reclaim::none) return events_.need_lease(inode);
+    if (!answer.status.is_ok() && inode->lease.reclaiming()) return events_.need_lease(inode);
     if (code == Errc::recall) {  // the leader does not know our lease: take it again
-        inode->lease.forget();
+        inode->lease.leader_forgot();
         return events_.need_lease(inode);
     }
     if (code == Errc::conflict && answer.reply.attr) {
@@ -311,23 +313,24 @@ void Flusher::announce_overwrite(const InodePtr& inode) {
 
 void Flusher::send_commit(const InodePtr& inode, uint64_t covered) {
     const Commit commit = begin_size_commit(*inode, covered, loop_.now());
-    inode->release_request = write_back(inode, commit.said, committed(inode, commit));
-    inode->unwritten.commit_logged(inode->release_request == 0 && inode->held->small() ? covered
-                                                                                       : 0);
+    const uint64_t request = write_back(inode, commit.said, committed(inode, commit));
+    inode->lease.commit_sent(request);
+    inode->unwritten.commit_logged(request == 0 && inode->held->small() ? covered : 0);
 }
 
 void Flusher::send_inline(const InodePtr& inode, uint64_t covered) {
     if (inode->held->inline_change.empty()) return send_commit(inode, covered);  // mtime only
     wire::WriteInlineT op;
     const Commit commit = begin_inline_commit(*inode, covered, loop_.now(), &op);
-    inode->release_request = write_back(inode, std::move(op), committed(inode, commit));
-    inode->unwritten.commit_logged(inode->release_request == 0 ? covered : 0);
+    const uint64_t request = write_back(inode, std::move(op), committed(inode, commit));
+    inode->lease.commit_sent(request);
+    inode->unwritten.commit_logged(request == 0 ? covered : 0);
 }
 
 MetaDone Flusher::committed(const InodePtr& inode, Commit commit) {
     return [this, inode, commit = std::move(commit)](const MetaAnswer& answer) {
         inode->unwritten.commit_answered();
-        if (inode->lost) return;
+        if (inode->is_lost()) return;
         if (inode->held) on_committed(inode, commit, answer);
         events_.on_progress(inode);
     };
@@ -339,7 +342,7 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
     const bool ok = answer.status.is_ok();
     const Errc code = answer.status.code();
     // The reclaim decides what becomes of the data.
-    if (!ok && inode->reclaim != Reclaim::none)
+    if (!ok && inode->lease.reclaiming())
         return commit_again(inode, commit, {Status(Errc::recall), {}});
     // A truncate came between: the same again with its generation (which we may know already, by
     // another answer). Any other conflict means that the leader has cut what we had written (our
@@ -380,10 +383,10 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
         if (refused && commit.said.moved_out && held.is_inline) held.moving.refused = true;
         if (!refused) held.grower = false;
         // Our inline bytes are out of date: they are asked for anew.
-        if (!refused && !released && held.is_inline) inode->lease.wind();
+        if (!refused && !released && held.is_inline) inode->lease.return_began();
     }
     changes.commit_ended(ok ? held.tail_start() : kFileSizeLimit, commit.sent_at);
-    if (refused) inode->lease.keep();
+    if (refused) inode->lease.commit_refused();
     if (released) events_.on_released(inode, ok);
     account(inode);
     finish_jobs(inode, changes.committed());
@@ -394,11 +397,11 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
 void Flusher::commit_again(const InodePtr& inode, const Commit& commit, const MetaAnswer& answer) {
     Held& held = *inode->held;
     const bool was_inline = held.is_inline;
-    inode->lease.keep();
+    inode->lease.commit_refused();
     held.inline_change.add(commit.inline_change);
     if (answer.reply.attr) inode->learn(*answer.reply.attr);
     if (answer.status.code() == Errc::recall) {
-        inode->lease.forget();
+        inode->lease.leader_forgot();
         events_.need_lease(inode);
     } else if (answer.status.code() == Errc::not_inline && was_inline &&
                !held.inline_change.empty()) {
@@ -414,9 +417,9 @@ void Flusher::commit_again(const InodePtr& inode, const Commit& commit, const Me
 
 void Flusher::finish_jobs(const InodePtr& inode, uint64_t done) {
     inodes_.losses().data_settled(inode->ino, done);
-    const std::vector<FlushJob> ready = inode->unwritten.take_jobs(inode->lost ? UINT64_MAX : done);
-    const Status status = inode->lost ? Status(Errc::io, "the session was ended") : ok_status();
-    for (const FlushJob& job : ready) job.done(status);
+    const Status status = inode->is_lost() ? file_lost_error() : ok_status();
+    for (const FlushJob& job : inode->unwritten.take_jobs(status.is_ok() ? done : UINT64_MAX))
+        job.done(status);
 }
 
 void Flusher::record_error(Inode& inode, const Status& status) {
@@ -448,12 +451,12 @@ void Flusher::take_back(const InodePtr& inode) {
     op.truncate_generation = held.truncate_generation;
     names_.write_back(op, [this, inode](const MetaAnswer& answer) {
         inode->unwritten.commit_answered();
-        if (inode->lost) return;
+        if (inode->is_lost()) return;
         if (answer.reply.attr) inode->learn(*answer.reply.attr);
         const Errc code = answer.status.code();
         if (inode->held) {
             inode->held->moving.taken_back = code == Errc::recall || code == Errc::conflict;
-            if (code == Errc::recall) inode->lease.forget();
+            if (code == Errc::recall) inode->lease.leader_forgot();
         }
         pump(inode);
         events_.on_progress(inode);

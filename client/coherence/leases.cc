@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "client/inode/admission.h"
 #include "client/rpc/convert.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
@@ -49,8 +50,8 @@ bool Leases::knows_attr(const Inode& inode) const {
 bool Leases::may_write_now(const Inode& inode, ChunkSpan span) const {
     const bool covered =
         inode.lease.span().contains(span) || planted_bug("client.writes_outside_span");
-    return inode.lease.may_write() && covered && !inode.exclusive && inode.waiters.empty() &&
-           meta_.lease_valid();
+    return inode.lease.may_write() && covered && !inode.lease.is_exclusive() &&
+           !inode.lease.has_waiters() && meta_.lease_valid();
 }
 
 // --- taking it
@@ -69,16 +70,16 @@ void Leases::note_unleased_read(const InodePtr& inode, uint64_t version) {
         inode->opens.handles == 0 || inode->opens.asking || inode->has_pages_alone())
         return;
     use.quiet_reads = 0;
-    inode->lease.ask();
+    inode->lease.request_sent();
     wire::AcquireLeaseT op;
     op.ino = inode->ino.value;
     op.mode = wire::LeaseMode::read;
     meta_.session_request(
-        op, [this, inode, times = inode->lease.times_given_back()](const MetaAnswer& answer) {
-            inode->lease.answered();
+        op, [this, inode, times = inode->lease.returns()](const MetaAnswer& answer) {
+            inode->lease.request_answered();
             if (!answer.status.is_ok() || answer.reply.lease == wire::LeaseMode::none) {
                 inode->use.quiet_reads = -kReadsAfterRefusal;
-            } else if (!inode->lost && !inode->lease.is_void(answer.reply.grant_number, times)) {
+            } else if (inode->lease.accepts_grant(answer.reply.grant_number, times)) {
                 inode->adopt_grant(answer.reply, true);
             }
             advance(inode);
@@ -88,14 +89,14 @@ void Leases::note_unleased_read(const InodePtr& inode, uint64_t version) {
 void Leases::recheck_sharing(const InodePtr& inode) {
     if (inode->lease.shared() && !inode->has_pages_alone() &&
         loop_.now() - inode->use.granted_at > kSharedFor)
-        wind_down(inode);
+        return_lease(inode);
 }
 
 void Leases::queue(const InodePtr& inode, LeaseWaiter waiter) {
     waiter.since = loop_.now();
-    inode->waiters.push_back(std::move(waiter));
+    inode->lease.operation_queued(std::move(waiter));
     advance(inode);
-    if (!inode->waiters.empty()) hurry_log(*inode);
+    if (inode->lease.has_waiters()) hurry_log(*inode);
 }
 
 void Leases::hurry_log(const Inode& inode) {
@@ -112,14 +113,14 @@ void Leases::need_alone(const InodePtr& inode, StatusDone refused, Alone run) {
         flusher_.flush(inode, [this, inode, refused, run](const Status& flushed) {
             const Task end = [this, inode] {
                 --inode->opens.pending;
-                inode->exclusive = inode->exclusive_began = false;
+                inode->lease.exclusive_ended();
                 advance(inode);
             };
-            if (inode->reclaim != Reclaim::none) {
+            if (inode->lease.reclaiming()) {
                 need_alone(inode, refused, run);
                 return end();
             }
-            inode->exclusive_began = true;
+            inode->lease.exclusive_flushed();
             // Our own change must not look like another client's (Pages::check_unleased).
             if (inode->held && inode->pages.unleased_version == inode->held->attr.data_version)
                 inode->pages.unleased_version.reset();
@@ -133,73 +134,57 @@ void Leases::need_alone(const InodePtr& inode, StatusDone refused, Alone run) {
 
 void Leases::advance(const InodePtr& at) {
     const InodePtr inode = at;  // `at` may be a member of what goes away below
-    if (inode->reclaim != Reclaim::none && !inode->lost) return acquire(inode);
     for (;;) {
-        switch (inode->next_step()) {
+        LeaseFacts facts = inode->lease_facts();
+        facts.is_session_valid = meta_.lease_valid();
+        switch (inode->lease.next_step(facts)) {
             case LeaseStep::wait: return;
-            case LeaseStep::fail:
-                return fail_waiters(*inode, Status(Errc::io, "the session was ended"));
-            case LeaseStep::take: return acquire(inode);
+            case LeaseStep::fail_waiters: return fail_waiters(*inode, file_lost_error());
+            case LeaseStep::request: return acquire(inode);
             case LeaseStep::flush: return flusher_.pump(inode);
-            case LeaseStep::give_back:
+            case LeaseStep::send_return:
                 inode->end_lease();
                 give_back(inode);
                 inode->wake_readers();
                 break;
-            case LeaseStep::wind:
+            case LeaseStep::begin_return:
                 inode->use.scattered = inode->use.bytes_written < WriteBuffer::kPieceBytes;
-                inode->lease.wind();
+                inode->lease.return_began();
                 break;
-            case LeaseStep::run:
-                if (!meta_.lease_valid()) return;  // on_time() comes back
-                run_next(inode);
-                break;
+            case LeaseStep::run_waiter: inode->lease.take_next_waiter()(ok_status()); break;
             case LeaseStep::idle: return events_.on_idle(inode);
         }
     }
 }
 
-void Leases::run_next(const InodePtr& inode) {
-    LeaseWaiter waiter = std::move(inode->waiters.front());
-    inode->waiters.pop_front();
-    inode->exclusive = waiter.exclusive;
-    waiter.run(ok_status());
-}
-
 void Leases::fail_waiters(Inode& inode, const Status& status) {
-    auto failed = std::exchange(inode.waiters, {});
-    for (LeaseWaiter& waiter : failed) waiter.run(status);
+    for (const LeaseWaiter& waiter : inode.lease.take_waiters()) waiter.run(status);
 }
 
 void Leases::acquire(const InodePtr& inode) {
-    if (!inode->lease.may_ask()) return;
-    const bool in_doubt =
-        inode->unwritten.committing() || inode->unwritten.allocation.under_way() || inode->resizing;
-    if (inode->reclaim != Reclaim::none && in_doubt) return;
-    inode->lease.ask();
+    if (!inode->lease.may_request(inode->lease_facts())) return;
+    inode->lease.request_sent();
     wire::AcquireLeaseT op;
     op.ino = inode->ino.value;
     op.mode = wire::LeaseMode::write;
     op.transient = true;
     const bool needs_all = inode->held || inode->lease.forgotten() || inode->has_pages_alone() ||
-                           inode->waiters.empty() || inode->use.scattered;
-    if (!needs_all) inode->waiters.front().span.put(&op);
-    meta_.session_request(
-        op, [this, inode, times = inode->lease.times_given_back()](const MetaAnswer& answer) {
-            inode->lease.answered();
-            if (!inode->lost) on_acquired(inode, times, answer);
-            if (!inode->lease.forgotten()) inode->wake_readers();
-            advance(inode);
-        });
+                           !inode->lease.has_waiters() || inode->use.scattered;
+    if (!needs_all) inode->lease.waiters().front().span.put(&op);
+    meta_.session_request(op,
+                          [this, inode, times = inode->lease.returns()](const MetaAnswer& answer) {
+                              inode->lease.request_answered();
+                              if (!inode->is_lost()) on_acquired(inode, times, answer);
+                              if (!inode->lease.forgotten()) inode->wake_readers();
+                              advance(inode);
+                          });
 }
 
-void Leases::on_acquired(const InodePtr& inode,
-                         uint64_t times_given_back,
-                         const MetaAnswer& answer) {
+void Leases::on_acquired(const InodePtr& inode, uint64_t returns_then, const MetaAnswer& answer) {
     if (!answer.status.is_ok()) {
-        if (inode->reclaim != Reclaim::none) return abandon(inode->ino);
+        if (inode->lease.reclaiming()) return abandon(inode->ino);
         if (inode->lease.forgotten()) {  // nobody will take our changes any more
-            const bool wanted = inode->lease.winding();
+            const bool wanted = inode->lease.returning();
             events_.salvage(*inode);
             inode->end_lease();
             if (wanted) give_back(inode);
@@ -207,12 +192,12 @@ void Leases::on_acquired(const InodePtr& inode,
         }
         return fail_waiters(*inode, answer.status);
     }
-    const bool is_void = inode->lease.is_void(answer.reply.grant_number, times_given_back);
-    if (is_void) return;
+    if (!inode->lease.accepts_grant(answer.reply.grant_number, returns_then)) return;
     if (answer.reply.lease != wire::LeaseMode::write) return;
-    if (inode->reclaim != Reclaim::none) return end_reclaim(inode, answer.reply);
+    if (inode->lease.reclaiming()) return end_reclaim(inode, answer.reply);
     const Nanos now = loop_.now();
-    const Nanos waited = inode->waiters.empty() ? 0 : now - inode->waiters.front().since;
+    const Nanos waited =
+        inode->lease.has_waiters() ? now - inode->lease.waiters().front().since : 0;
     inode->use = {.granted_at = now, .turn_until = now + std::min(kTurnPerWait * waited, kTurnMax)};
     inode->adopt_grant(answer.reply, !answer.reply.sole_opener);
     flusher_.pump(inode);
@@ -220,11 +205,10 @@ void Leases::on_acquired(const InodePtr& inode,
 
 // The lease that came with an open, unless we have or are doing something with a lease already, or
 // it was recalled before it came [27].
-void Leases::take(const InodePtr& inode, uint64_t times_given_back, const wire::MetaReplyT& reply) {
+void Leases::take(const InodePtr& inode, uint64_t returns_then, const wire::MetaReplyT& reply) {
     if (inode->busy() || inode->lease.writes()) return;
     // The leader may believe that we hold what was void before it came: it asks when it matters.
-    const bool is_void = inode->lease.is_void(reply.grant_number, times_given_back);
-    if (is_void) return;
+    if (!inode->lease.accepts_grant(reply.grant_number, returns_then)) return;
     if (reply.lease == wire::LeaseMode::none) {
         if (!inode->lease.held() && reply.attr) inode->opens.attr = to_attr(*reply.attr);
         return;
@@ -258,7 +242,7 @@ void Leases::tick() {
         if (inode->dirty()) {
             if (idle > kSharedFlushAfter) flusher_.flush(inode, [](const Status&) {});
         } else if (idle > kSharedReturnAfter && !inode->has_pages_alone()) {
-            wind_down(inode);
+            return_lease(inode);
         }
     }
 }
@@ -279,15 +263,13 @@ void Leases::after_turn(const wire::RecallT& recall, const Task& obey) {
     if (!buffers || loop_.now() >= until) return obey();
     wire::RecallT rest = recall;
     if (rest.look != 0 && may_show(*inode)) show(*inode, std::exchange(rest.look, 0));
-    loop_.at(until, [this, inode, rest, obey] {
-        if (!inode->lost) after_turn(rest, obey);
-    });
+    loop_.at(until, unless_lost(inode, [this, rest, obey] { after_turn(rest, obey); }));
 }
 
 bool Leases::may_show(const Inode& inode) const {
     const bool differs = inode.dirty() || (inode.may_store() && inode.held &&
                                            inode.shown().allocated != inode.held->attr.allocated);
-    if (!differs || inode.exclusive) return false;
+    if (!differs || inode.lease.is_exclusive()) return false;
     if (!inode.lease.partial()) return knows_attr(inode);
     return inode.lease.may_write() && meta_.lease_valid() && inode.held->gathered == SetAttrs{};
 }
@@ -314,17 +296,17 @@ void Leases::on_recall(const wire::RecallT& recall) {
     if (!inode) return acknowledge(ino, recall.number, recall.kind);
     if (!revoke) return on_flush_recall(inode, recall.number);
     inode->opens.wanted_elsewhere = true;
-    inode->lease.recalled(recall.last_grant);
+    inode->lease.recall_received(recall.last_grant);
     if (!inode->lease.held() && !inode->lease.forgotten()) return give_back(inode);
     inodes_.obtain(ino);  // it is no longer cached
     // A closed file is released instead, so that the other session becomes its only opener.
     if (inode->opens.registered && !inode->opens.wanted() && !inode->opens.asking &&
-        !inode->busy() && !inode->unsaved() && inode->waiters.empty() &&
+        !inode->busy() && !inode->unsaved() && !inode->lease.has_waiters() &&
         names_.log().position_of(ino) == 0)
         return events_.on_idle(inode);
-    inode->revoked = true;
+    inode->lease.revoke_deferred();
     hurry_log(*inode);
-    wind_down(inode);
+    return_lease(inode);
 }
 
 void Leases::on_flush_recall(const InodePtr& inode, uint64_t number) {
@@ -333,11 +315,11 @@ void Leases::on_flush_recall(const InodePtr& inode, uint64_t number) {
         if (inode->held) inode->held->mtime_committed = false;
         return acknowledge(inode->ino, number, wire::RecallKind::flush);
     }
-    if (!inode->flush_recalls.insert(number).second) return;  // being obeyed
+    if (!inode->lease.flush_recall_received(number)) return;
     flusher_.flush(inode, [this, inode, number](const Status&) {
-        inode->flush_recalls.erase(number);
+        inode->lease.flush_recall_ended(number);
         if (inode->held) inode->held->mtime_committed = false;
-        if (!inode->lost) acknowledge(inode->ino, number, wire::RecallKind::flush);
+        if (!inode->is_lost()) acknowledge(inode->ino, number, wire::RecallKind::flush);
     });
 }
 
@@ -366,8 +348,7 @@ void Leases::say_obeying() {
         // The replay may be waiting for the same request that waits for this file.
         if (names_.log().replaying() && names_.log().position_of(ino) != 0) continue;
         const bool sweeps = inode->pages.phase != KernelPages::Phase::open;
-        if (inode->revoked || !inode->flush_recalls.empty() || sweeps)
-            op.inodes.push_back(ino.value);
+        if (inode->lease.is_recalled() || sweeps) op.inodes.push_back(ino.value);
     }
     if (op.inodes.empty()) return;
     std::map<InodeId, uint64_t> unreachable = chunks_.unreachable();
@@ -377,9 +358,9 @@ void Leases::say_obeying() {
 
 // --- giving back
 
-void Leases::wind_down(const InodePtr& inode) {
-    if (inode->lease.winding() || inode->lease.releasing() || inode->lost) return;
-    inode->lease.wind();
+void Leases::return_lease(const InodePtr& inode) {
+    if (inode->lease.returning() || inode->lease.releasing() || inode->is_lost()) return;
+    inode->lease.return_began();
     advance(inode);
 }
 
@@ -387,10 +368,9 @@ void Leases::wind_down(const InodePtr& inode) {
 void Leases::give_back(const InodePtr& inode) {
     wire::GiveBackT op;
     op.ino = inode->ino.value;
-    inode->revoked = false;
-    inode->lease.give_back();
+    inode->lease.return_sent();
     meta_.session_request(op, [this, inode](const MetaAnswer&) {
-        inode->lease.gave_back();
+        inode->lease.return_answered();
         advance(inode);
     });
 }
@@ -398,7 +378,7 @@ void Leases::give_back(const InodePtr& inode) {
 void Leases::on_released(const InodePtr& inode, bool given_back) {
     if (!given_back) give_back(inode);
     inode->end_lease();
-    if (inode->revoked) give_back(inode);
+    if (inode->lease.is_revoked()) give_back(inode);
     inode->wake_readers();
 }
 
@@ -417,7 +397,8 @@ std::vector<wire::OpenRecordT> Leases::declare() const {
         record.executes = inode->opens.execution.registered;
         record.lease = inode->lease.mode();
         inode->lease.span().put(&record);
-        if (auto slot = meta_.slot_of(inode->release_request); slot && inode->lease.releasing()) {
+        if (auto slot = meta_.slot_of(inode->lease.commit_request());
+            slot && inode->lease.releasing()) {
             record.release_slot = slot->number;
             record.release_sequence = slot->sequence;
         }
@@ -438,18 +419,16 @@ void Leases::drop_expired() {
 
 void Leases::on_lost(InodeId ino) {
     const InodePtr inode = inodes_.find(ino);
-    if (!inode || inode->reclaim != Reclaim::none) return;
-    const bool beyond_buffer = inode->exclusive || inode->may_store();
+    if (!inode || inode->lease.reclaiming()) return;
+    const bool beyond_buffer = inode->lease.is_exclusive() || inode->may_store();
     if (!inode->dirty() && !inode->unwritten.committing() && !beyond_buffer &&
         !inode->lease.forgotten()) {
         inode->end_lease();
         inode->wake_readers();
         return advance(inode);
     }
-    // An fallocate writes to the chunkds by itself, and cannot be suspended.
-    if (!inode->held || (inode->exclusive_began && !inode->resizing)) return abandon(ino);
+    if (!inode->held || !inode->lease.may_suspend()) return abandon(ino);
     ++files_lost_;
-    inode->lease.forget();
     flusher_.suspend(*inode, beyond_buffer ? Reclaim::all : Reclaim::buffered);
     advance(inode);
 }
@@ -458,7 +437,8 @@ void Leases::on_lost(InodeId ino) {
 void Leases::on_lapsed() {
     for (const auto& [ino, inode] : Inodes::Table(inodes_.all())) {
         if (inode->lease.forgotten()) on_lost(ino);
-        if (!inode->lease.may_write() || inode->exclusive || inode->held->size > 0) continue;
+        if (!inode->lease.may_write() || inode->lease.is_exclusive() || inode->held->size > 0)
+            continue;
         inode->unwritten.touch();  // the commit clears InodeFlags::kIncomplete
         flusher_.account(inode);
     }
@@ -470,10 +450,9 @@ void Leases::end_reclaim(const InodePtr& inode, const wire::MetaReplyT& grant) {
     const bool permitted = now && held.has_same_permissions(*now);
     const bool unchanged =
         permitted && held.has_same_contents(*now) && (now->nlink > 0 || held.attr.nlink == 0);
-    const bool matters = inode->dirty() || inode->reclaim == Reclaim::all;
+    const bool matters = inode->dirty() || inode->lease.reclaims_all();
     if (!unchanged && permitted && now->nlink > 0 && append_again(inode, grant)) return;
     if (!unchanged && matters) return abandon(inode->ino);
-    inode->reclaim = Reclaim::none;
     inode->unwritten.requeue(held.tail_start());
     held.written_end = held.attr.size;
     inode->void_data();
@@ -486,8 +465,8 @@ void Leases::end_reclaim(const InodePtr& inode, const wire::MetaReplyT& grant) {
 bool Leases::append_again(const InodePtr& inode, const wire::MetaReplyT& grant) {
     Unwritten& changes = inode->unwritten;
     const Held& old = *inode->held;
-    if (!inode->lease.shared() || inode->reclaim != Reclaim::buffered ||
-        !changes.has_only_appends() || old.size <= old.attr.size || old.gathered != SetAttrs{})
+    if (!inode->lease.shared() || inode->lease.reclaims_all() || !changes.has_only_appends() ||
+        old.size <= old.attr.size || old.gathered != SetAttrs{})
         return false;
     const uint64_t start = old.attr.size, length = old.size - start;
     changes.requeue(old.tail_start());
@@ -499,7 +478,6 @@ bool Leases::append_again(const InodePtr& inode, const wire::MetaReplyT& grant) 
     if (found != length || grant.attr->size > kFileSizeLimit - length) return false;
     changes.discard();
     changes.chunks.clear();
-    inode->reclaim = Reclaim::none;
     inode->void_data();
     inode->adopt_grant(grant, !grant.sole_opener);
     for (const WriteBuffer::Piece& piece : pieces)

@@ -63,8 +63,8 @@ public:
     void recheck_sharing(const InodePtr& inode);
 
     // --- for opens and closes
-    void take(const InodePtr& inode, uint64_t times_given_back, const wire::MetaReplyT& reply);
-    void wind_down(const InodePtr& inode);  // gives it back when all changes are flushed
+    void take(const InodePtr& inode, uint64_t returns_then, const wire::MetaReplyT& reply);
+    void return_lease(const InodePtr& inode);  // gives it back when all changes are flushed
     // A call waits for the file: its entries in the name log must not wait for the batch timer.
     void hurry_log(const Inode& inode);
     void advance(const InodePtr& inode);
@@ -97,8 +97,7 @@ public:
 private:
     void queue(const InodePtr& inode, LeaseWaiter waiter);
     bool may_show(const Inode& inode) const;
-    void on_acquired(const InodePtr& inode, uint64_t times_given_back, const MetaAnswer& answer);
-    void run_next(const InodePtr& inode);
+    void on_acquired(const InodePtr& inode, uint64_t returns_then, const MetaAnswer& answer);
     void fail_waiters(Inode& inode, const Status& status);
     void fail(const InodePtr& inode);
     void end_reclaim(const InodePtr& inode, const wire::MetaReplyT& grant);

@@ -4,6 +4,7 @@
 #include <cstring>
 #include <utility>
 
+#include "client/inode/admission.h"
 #include "common/base/log.h"
 
 namespace lumeofs::client {
@@ -20,7 +21,7 @@ bool has_page_batch(const Inode& inode) {
 
 // A sweep needs the lease and all page locks, whose holders may be waiting for this write-back.
 bool can_await_sweep(const Inode& inode) {
-    return inode.may_store() && inode.lease.may_write() && !inode.exclusive &&
+    return inode.may_store() && inode.lease.may_write() && !inode.lease.is_exclusive() &&
            inode.pages.writes == 0;
 }
 
@@ -64,7 +65,7 @@ void PageBatches::read_base(const InodePtr& inode, DataRange span) {
     batch.base = {};
     batch.base_serial = inode->serial;
     const auto is_current = [inode, serial = inode->serial] {
-        return inode->serial == serial && inode->reclaim == Reclaim::none;
+        return inode->serial == serial && !inode->lease.reclaiming();
     };
     const auto finish = [=, this](const Result<Buffer>& bytes) {
         inode->page_batch.reading = false;
@@ -91,13 +92,11 @@ void PageBatches::on_write_failed(const InodePtr& inode) {
 }
 
 void PageBatches::fail(const InodePtr& inode) {
-    if (inode->lost || std::exchange(inode->page_batch.failed, true)) return;
+    if (inode->is_lost() || std::exchange(inode->page_batch.failed, true)) return;
     LFS_LOG(error,
             "mapped pages of the locked inode {} could not be written: its handles fail",
             inode->ino.to_string());
-    loop_.post([this, inode] {
-        if (!inode->lost) events_.abandon(inode);
-    });
+    loop_.post(unless_lost(inode, [this, inode] { events_.abandon(inode); }));
 }
 
 }  // namespace lumeofs::client

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "client/inode/admission.h"
 #include "client/rpc/convert.h"
 #include "common/base/planted_bug.h"
 
@@ -129,7 +130,7 @@ Done<uint64_t> Pages::appended(
     if (offset == assumed.offset || !forget_) return done;
     return [=, this](const Result<uint64_t>& written) {
         const Task answer = once([=] {
-            if (inode->lost) return done(Status(Errc::io, "the session was ended"));
+            if (!admit(*inode, done)) return;
             inode->pages.displaced_end = offset + assumed.length;
             done(written);
         });
@@ -173,7 +174,7 @@ Done<uint64_t> Pages::pass(const InodePtr& inode,
     return [=, this](const Result<uint64_t>& written) {
         const Task answer = once([=] {
             inode->pages.passing.erase(number);
-            if (inode->lost) return done(Status(Errc::io, "the session was ended"));
+            if (!admit(*inode, done)) return;
             done(written);
         });
         if (way == Way::through_pages) loop_.after(kOwnLockPatience, answer);
@@ -234,7 +235,7 @@ void Pages::advance(const InodePtr& inode) {
     if (pages.held.empty() || pages.phase > Phase::due) return;
     const bool has_write = std::ranges::any_of(pages.held, &KernelPages::Request::is_write);
     if (has_write && pages.revoked) return;
-    if (pages.lease != Under::none || inode->lost) return serve_held(pages);
+    if (pages.lease != Under::none || inode->is_lost()) return serve_held(pages);
     if (holds_reads_ && !has_write) return;
     if (is_alone(*inode)) return granted(inode, Under::alone, {});
     if (meta_.cluster_stop() != 0 && may_read_unleased(*inode)) return serve_unleased(inode);
@@ -280,9 +281,7 @@ Status Pages::check_unleased(const InodePtr& inode, Way way) {
     std::optional<uint64_t>& version = inode->pages.unleased_version;
     if (version == inode->held->attr.data_version) version.reset();
     if (!version || way != Way::of_page) return {};
-    loop_.post([this, inode] {
-        if (!inode->lost) abandon(inode);
-    });
+    loop_.post(unless_lost(inode, [this, inode] { abandon(inode); }));
     return {Errc::io, "another client has changed the file since this page was read"};
 }
 
@@ -334,11 +333,11 @@ void Pages::on_recall(const wire::RecallT& recall, const Task& overtaken) {
         return leases_.on_recall(recall);
     const bool revokes = recall.kind == wire::RecallKind::revoke;
     pages.revoked |= revokes;
-    take_back(inode, [=, this] {
-        if (inode->lost) return;
+    const auto pass_on = [=, this] {
         if (revokes && !inode->pages.revoked) return overtaken();
         leases_.on_recall(recall);
-    });
+    };
+    take_back(inode, unless_lost(inode, pass_on));
 }
 
 void Pages::collect_stores(InodeId ino, const Task& done) {
@@ -442,7 +441,7 @@ void Pages::return_idle_leases() {
     }
     for (const InodePtr& inode : idle) {
         const Task give_back = [this, inode, written_at = inode->use.written_at] {
-            if (inode->use.written_at == written_at) leases_.wind_down(inode);  // N14
+            if (inode->use.written_at == written_at) leases_.return_lease(inode);  // N14
         };
         inode->has_pages_alone() ? take_back(inode, give_back) : give_back();
     }

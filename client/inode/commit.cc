@@ -12,7 +12,7 @@ namespace {
 Commit begin_commit(Inode& inode, uint64_t covered, bool release, Nanos now, bool cuts = false) {
     const Held& held = *inode.held;
     inode.unwritten.commit_sent(cuts);
-    if (release) inode.lease.release();
+    if (release) inode.lease.last_commit_began();
     Commit commit;
     commit.covered = covered;
     commit.gathered = held.gathered;
@@ -53,8 +53,8 @@ Commit begin_size_commit(Inode& inode, uint64_t covered, Nanos now) {
     // only the one that names the last makes anything visible.
     const size_t most = planted_bug("ns.commands_unbounded") ? SIZE_MAX : kMaxWrittenPerCommit;
     const bool partial = changes.chunks.size() > most;
-    const bool release = !partial && inode.lease.winding() && !inode.exclusive && all &&
-                         covered == inode.last_change();
+    const bool release = !partial && inode.lease.returning() && !inode.lease.is_exclusive() &&
+                         all && covered == inode.last_change();
     const bool cuts = held.tail_failed && all && !partial;
     Commit commit = begin_commit(inode, covered, release, now, cuts);
     commit.partial = partial;
@@ -79,7 +79,7 @@ Commit begin_size_commit(Inode& inode, uint64_t covered, Nanos now) {
 
 Commit begin_inline_commit(Inode& inode, uint64_t covered, Nanos now, wire::WriteInlineT* request) {
     Held& held = *inode.held;
-    const bool release = inode.lease.winding() && !inode.exclusive;
+    const bool release = inode.lease.returning() && !inode.lease.is_exclusive();
     Commit commit = begin_commit(inode, covered, release, now);
     commit.inline_change = std::exchange(held.inline_change, {});
     const auto bytes = held.inline_data.begin();

@@ -38,12 +38,12 @@ void Opens::answered() {
 WriteBackFacts Inode::write_back_facts() const {
     using State = WriteBackFacts::Lease;
     WriteBackFacts facts;
-    facts.is_halted = lost || lease.releasing() || page_batch.failed;
-    facts.lease = lease.forgotten() ? State::forgotten
-                  : !lease.writes() ? State::none
-                  : lease.winding() ? State::winding
-                                    : State::held;
-    facts.is_exclusive = exclusive;
+    facts.is_halted = is_lost() || lease.releasing() || page_batch.failed;
+    facts.lease = lease.forgotten()   ? State::forgotten
+                  : !lease.writes()   ? State::none
+                  : lease.returning() ? State::returning
+                                      : State::held;
+    facts.is_exclusive = lease.is_exclusive();
     if (!held) return facts;
     facts.is_small = held->small();
     facts.has_chunks = held->grower;
@@ -90,8 +90,7 @@ void Inode::adopt_grant(const wire::MetaReplyT& reply, bool shared) {
 }
 
 void Inode::end_lease() {
-    lease.end();
-    reclaim = Reclaim::none;
+    lease.ended();
     ++serial;
     extents.reset();
     if (!held) return;
@@ -123,7 +122,7 @@ void Inode::learn(const wire::AttrT& attr) {
 }
 
 void Inode::wake_readers() {
-    for (Task& task : std::exchange(readers, {})) task();
+    for (Task& task : lease.take_readers()) task();
 }
 
 Attr Inode::overlaid(Attr attr) const {
@@ -194,10 +193,10 @@ std::string Inode::describe() const {
     flag(lease.shared(), "shared");
     flag(lease.partial(), "partial");
     flag(lease.forgotten(), "forgotten");
-    flag(lease.winding(), "winding");
+    flag(lease.returning(), "winding");
     flag(lease.releasing(), "releasing");
     flag(lease.busy(), "busy");
-    flag(exclusive, "exclusive");
+    flag(lease.is_exclusive(), "exclusive");
     flag(unwritten.committing(), "committing");
     flag(unwritten.allocation.under_way(), "allocating");
     flag(held && held->moving.under_way, "moving out");
@@ -206,7 +205,7 @@ std::string Inode::describe() const {
     count(pages.held.size(), "requests for pages");
     count(opens.handles, "handles");
     count(opens.pending, "pending");
-    count(waiters.size(), "waiters");
+    count(lease.waiters().size(), "waiters");
     flag(unwritten.is_awaited(), "awaited");
     count(unwritten.allocation.parked().size(), "parked pieces");
     count(unwritten.buffer().pieces_in_flight(), "pieces in flight");

@@ -73,15 +73,6 @@ struct Opens {
     void answered();
 };
 
-// An operation that needs the write lease. Shared ones run at once and to the end; an exclusive one
-// keeps everybody else out until it ends.
-struct LeaseWaiter {
-    bool exclusive = false;
-    StatusDone run;  // ok: the lease is held now; else why not
-    ChunkSpan span = {};
-    Nanos since = 0;
-};
-
 // Recent use of the file, which decides what lease to request and how long to keep it.
 struct LeaseUse {
     Nanos granted_at = 0;
@@ -150,13 +141,6 @@ struct PageBatch {
     uint64_t base_serial = 0;
 };
 
-// The write lease was lost with changes pending, and is being taken again (leases.h).
-enum class Reclaim : uint8_t {
-    none,
-    buffered,  // only the buffered changes depend on the file's previous state
-    all,       // so do the kernel's pages, or an exclusive operation
-};
-
 struct Inode {
     Inode(InodeId number, std::shared_ptr<CacheBudget> budget)
         : ino(number), cache_budget(std::move(budget)) {
@@ -165,7 +149,6 @@ struct Inode {
 
     const InodeId ino;
     const std::shared_ptr<CacheBudget> cache_budget;
-    bool lost = false;  // its session has ended: everything answers Errc::io [21]
 
     bool unsettled = false;     // another writer has left InodeFlags::kOverwriting
     bool opened_ahead = false;  // by DirectoryPrefetch, and by no program yet
@@ -182,17 +165,9 @@ struct Inode {
     PageBatch page_batch;
 
     uint64_t serial = 0;  // rises when the data known here is void: what is fetched is not kept
-    std::list<LeaseWaiter> waiters;
-    bool exclusive = false;
-    bool exclusive_began = false;  // that operation is past its flush
-    bool resizing = false;         // and waits for the leader to set the size
-    Reclaim reclaim = Reclaim::none;
-    std::vector<Task> readers;         // wait for the last commit under a lease, or its return
-    uint64_t release_request = 0;      // number of that commit
-    bool revoked = false;              // the leader waits for the lease to be given back
-    std::set<uint64_t> flush_recalls;  // recalls for a flush that are being obeyed
 
     void wake_readers();
+    bool is_lost() const { return lease.is_lost(); }  // operations ask admit() instead
     bool dirty() const { return unwritten.dirty(); }
     uint64_t last_change() const { return unwritten.last_change(); }
     // Only a commit ends it.
@@ -201,11 +176,11 @@ struct Inode {
     }
     // Its lease is about to change, or an operation counts on it: nobody else may touch it. All
     // work that makes it busy ends in Leases::advance().
-    bool busy() const { return lease.busy() || exclusive || unwritten.committing(); }
+    bool busy() const { return lease.busy() || lease.is_exclusive() || unwritten.committing(); }
     // Its writer has lost data that it may have closed. While it is dirty, that writer is here.
     bool lacks_data() const { return (shown().flags & InodeFlags::kDataPending) != 0; }
     bool idle() const {
-        return !opens.wanted() && !opens.asking && !lease.held() && !busy() && waiters.empty();
+        return !opens.wanted() && !opens.asking && !lease.held() && !busy() && !lease.has_waiters();
     }
     bool has_pages_alone() const { return pages.lease == KernelPages::Lease::alone; }
     // Programs may store into them, and nobody is told.
@@ -216,12 +191,11 @@ struct Inode {
         if (!pages.write_backs.empty()) return kFileSizeLimit;
         return has_pages_alone() && opens.mappers > 0 ? pages.valid_end : 0;
     }
-    LeaseStep next_step() const {
-        const ChunkSpan needed = waiters.empty() ? ChunkSpan{} : waiters.front().span;
-        return lease.next({lost, exclusive, !waiters.empty(), unsaved(), needed});
-    }
 
-    // Leaves the facts of the mount at their defaults.
+    // These leave the facts of the mount at their defaults.
+    LeaseFacts lease_facts() const {
+        return {unsaved(), unwritten.committing() || unwritten.allocation.under_way()};
+    }
     WriteBackFacts write_back_facts() const;
     void note_writer(int32_t pid, const std::optional<CopyOwner>& user);  // before its write
 
@@ -285,6 +259,7 @@ struct Handle {
 
     bool may_map() const { return (flags & OpenMode::kAccess) == 2; }  // and store
     bool executes() const { return (flags & OpenMode::kExecute) != 0; }
+    bool is_lost() const { return inode && inode->is_lost(); }
     bool is_dir() const { return listing.has_value(); }
     bool is_view() const { return ViewNumbers::is_view(ino); }
 };

@@ -18,10 +18,10 @@ Inodes::Inodes(std::shared_ptr<CacheBudget> read_budget,
 Inodes::~Inodes() {
     // An inode and its waiters keep each other alive: break the cycle.
     auto drop_waiters = [](Inode& inode) {
-        inode.waiters.clear();
+        inode.lease.take_waiters();
         inode.unwritten.take_jobs(UINT64_MAX);
         inode.opens.waiting.clear();
-        inode.readers.clear();
+        inode.lease.take_readers();
         inode.pages = {};
     };
     for (const auto& [ino, inode] : inodes_) drop_waiters(*inode);
@@ -54,14 +54,14 @@ void Inodes::forget(const InodePtr& inode) {
 }
 
 void Inodes::lose(const InodePtr& inode) {
-    inode->lost = true;
+    inode->lease.file_lost();
     cached_.take(inode->ino);
     inodes_.erase(inode->ino);
 }
 
 Inodes::Table Inodes::lose_all() {
     drop_cached();
-    for (const auto& [ino, inode] : inodes_) inode->lost = true;
+    for (const auto& [ino, inode] : inodes_) inode->lease.file_lost();
     given_up_.clear();
     return std::exchange(inodes_, {});
 }
@@ -83,7 +83,7 @@ void Inodes::drop_cached() {
     if (planted_bug("client.cached_survives_attach")) return;
     for (const InodePtr& inode : cached_.take_all()) {
         inode->end_lease();
-        inode->lost = true;
+        inode->lease.file_lost();
     }
 }
 

@@ -1,135 +1,181 @@
 // SPDX-License-Identifier: Apache-2.0
-// PURE: the lease of one inode at this client: its states, and every way from one to the next.
+// Lease: this client's lease on one file, and the operations that wait for it, as a state machine.
+// Leases reports the events, and carries out next_step().
 //
-//   none       the leader grants it                       -> held
-//   held       recall, close, or other chunks are needed  -> winding: all changes are flushed
-//   winding    nothing is left to flush: GiveBack is sent -> none
-//              the last commit is sent, and gives it back -> releasing: nothing of it counts now
-//   releasing  that commit was answered                   -> none; if refused: winding again
+//   none       granted                                       -> held
+//   held       a recall, a close, or other chunks are needed -> returning: changes are flushed
+//   returning  nothing is left to flush, so GiveBack is sent -> none
+//              the last commit is sent, and ends the lease   -> releasing: it must not be used
+//   releasing  that commit is answered                       -> none; if it is refused: returning
 //
-// A leader may have *forgotten* a lease that is held or winding. Our changes still need it: it is
-// taken again before anything else of the inode is sent. Two rules make late messages harmless:
-//   - every grant has a number, and a recall names the last one sent: a grant that comes after the
-//     recall that named it is void [27];
-//   - a grant that was asked for before a give-back was sent is void, and nothing new is asked for
-//     before the give-back was answered (requests on one link keep their order).
+// Three things can happen in any of these phases:
+//   forgotten  The leader does not know the lease. It is requested again before anything else is
+//              sent for the file.
+//   reclaim    As above, but another client may have held it meanwhile. Write-back is suspended
+//              until the new grant shows that the file is unchanged.
+//   lost       The session has ended, or the changes conflict. This is final, and all operations on
+//              the file fail [21].
+//
+// Two rules make late messages harmless:
+//   - Every grant has a number, and a recall names the last one that was sent. A grant that arrives
+//     after such a recall is void [27].
+//   - A grant is void if the lease was returned after its request. No lease is requested while a
+//     return is unanswered.
+// Pure; guarded by its inode.
 #pragma once
 
-#include <algorithm>
+#include <list>
+#include <set>
+#include <utility>
+#include <vector>
 
-#include "common/base/limits.h"
+#include "client/base/types.h"
+#include "common/env/loop.h"
 #include "common/wire/chunk_span.h"
 #include "common/wire/messages.h"
 
 namespace lumeofs::client {
 
-// The other facts that decide about the next step.
-struct LeaseFacts {
-    bool lost = false;       // its session has ended
-    bool exclusive = false;  // an operation has the file to itself
-    bool wanted = false;     // operations wait for the write lease
-    bool unsaved = false;    // only a commit can end it
-    ChunkSpan needed = {};   // by the first of the waiting operations
-};
-enum class LeaseStep : uint8_t {
-    fail,       // all who wait are told that the session has ended
-    wait,       // what is under way asks again when it has ended
-    take,       // ask the leader for the write lease
-    flush,      // write changes back; the last commit gives the lease back
-    give_back,  // tell the leader
-    wind,       // it does not cover the next operation
-    run,        // let the next operation begin
-    idle,       // nobody needs it now
+// An operation that needs the write lease. No other one begins until an exclusive one has ended.
+struct LeaseWaiter {
+    bool exclusive = false;
+    StatusDone run;  // with an error if the lease cannot be obtained
+    ChunkSpan span = {};
+    Nanos since = 0;
 };
 
+// The state of the write-back and the session on which a step depends.
+struct LeaseFacts {
+    bool needs_commit = false;       // the lease cannot be returned without one
+    bool change_unanswered = false;  // a commit or an allocation is in flight
+    bool is_session_valid = true;
+};
+
+enum class LeaseStep : uint8_t {
+    wait,
+    fail_waiters,  // the file is lost
+    request,       // the write lease
+    flush,         // the last commit ends the lease
+    send_return,
+    begin_return,  // the lease does not cover the next operation
+    run_waiter,
+    idle,  // no operation needs the lease
+};
+
+// The state that a reclaim protects from changes by other clients.
+enum class Reclaim : uint8_t {
+    buffered,  // only the buffered changes
+    all,       // also the kernel's pages, or an exclusive operation
+};
+
+// Lease is large on purpose: each event and each query is a method of a few lines.
 class Lease {
 public:
+    // --- decisions
+    LeaseStep next_step(const LeaseFacts& facts) const;
+    bool may_request(const LeaseFacts& facts) const;
+    // `returns_then`: returns() at the time of the request.
+    bool accepts_grant(uint64_t number, uint64_t returns_then) const {
+        return !lost_ && number > last_recalled_grant_ && returns_then == returns_;
+    }
+
+    // --- events of requests
+    void request_sent() { is_requested_ = true; }
+    void request_answered() { is_requested_ = false; }
+    void granted(wire::LeaseMode mode, bool shared, ChunkSpan span = {});
+
+    // --- events of recalls
+    void recall_received(uint64_t last_grant);
+    void revoke_deferred() { is_revoked_ = true; }  // until the changes are flushed
+    // False: this recall is being handled already.
+    bool flush_recall_received(uint64_t number) { return flush_recalls_.insert(number).second; }
+    void flush_recall_ended(uint64_t number) { flush_recalls_.erase(number); }
+
+    // --- events of the return
+    void return_began();
+    void last_commit_began() { phase_ = Phase::releasing; }
+    void commit_sent(uint64_t request) { commit_request_ = request; }
+    void commit_refused();
+    void return_sent();
+    void return_answered() { --unanswered_returns_; }
+    void close_sent() { ++returns_; }  // it returns the lease too
+    void ended();
+
+    // --- events of failures
+    void leader_forgot();               // ignored if the file is lost
+    void reclaim_began(Reclaim scope);  // it ends with granted() or ended()
+    void file_lost() { lost_ = true; }
+
+    // --- events of operations
+    void operation_queued(LeaseWaiter waiter) { waiters_.push_back(std::move(waiter)); }
+    StatusDone take_next_waiter();  // an exclusive one has the file from now on
+    std::list<LeaseWaiter> take_waiters() { return std::exchange(waiters_, {}); }
+    void exclusive_flushed() { exclusive_ = Exclusive::running; }
+    void resize_sent() { exclusive_ = Exclusive::resizing; }
+    void resize_answered() { exclusive_ = Exclusive::running; }
+    void exclusive_ended() { exclusive_ = Exclusive::none; }
+    // After a crash, no operation begins until the leader knows that the file is open.
+    void reopen_began() { exclusive_ = Exclusive::preparing; }
+    void reopen_ended() { exclusive_ = Exclusive::none; }
+    // A read waits until the lease has ended, or is usable again.
+    void reader_queued(Task retry) { readers_.push_back(std::move(retry)); }
+    std::vector<Task> take_readers() { return std::exchange(readers_, {}); }
+
+    // --- state
     wire::LeaseMode mode() const { return mode_; }  // as the leader knows it
     bool held() const { return mode_ != wire::LeaseMode::none; }
     bool writes() const { return mode_ == wire::LeaseMode::write; }
-    bool may_write() const { return writes() && state_ == State::held; }
+    bool may_write() const { return writes() && phase_ == Phase::held; }
     bool shared() const { return shared_; }  // others had the file open when it was granted
     ChunkSpan span() const { return span_; }
     bool partial() const { return !span_.whole(); }  // others may write the remaining chunks
-    bool forgotten() const { return forgotten_; }
-    bool winding() const { return state_ == State::winding; }
-    bool releasing() const { return state_ == State::releasing; }
-    // The leader knows that we have nothing of it.
-    bool gone() const { return state_ == State::none && giving_back_ == 0; }
-    // It is about to come, to go, or to come back.
-    bool busy() const {
-        return asking_ || forgotten_ || winding() || releasing() || giving_back_ > 0;
-    }
+    bool returning() const { return phase_ == Phase::returning; }
+    bool releasing() const { return phase_ == Phase::releasing; }
+    bool forgotten() const { return standing_ != Standing::confirmed; }
+    bool reclaiming() const { return standing_ > Standing::forgotten; }
+    bool reclaims_all() const { return standing_ == Standing::reclaims_all; }
+    bool is_lost() const { return lost_; }
+    // The leader knows that this client has no lease.
+    bool gone() const { return phase_ == Phase::none && unanswered_returns_ == 0; }
+    bool busy() const;  // it is being requested or returned
+    bool is_revoked() const { return is_revoked_; }
+    bool is_recalled() const { return is_revoked_ || !flush_recalls_.empty(); }
+    uint64_t returns() const { return returns_; }
+    uint64_t commit_request() const { return commit_request_; }  // 0: it is in the name log
 
-    LeaseStep next(const LeaseFacts& facts) const {
-        if (facts.lost) return LeaseStep::fail;
-        if (releasing()) return LeaseStep::wait;
-        // An operation that has the file to itself may wait for a flush, which needs the lease.
-        if (facts.exclusive) return forgotten_ ? LeaseStep::take : LeaseStep::wait;
-        if (winding() && !facts.unsaved) return LeaseStep::give_back;
-        if (forgotten_) return LeaseStep::take;
-        if (winding()) return LeaseStep::flush;
-        if (!facts.wanted) return LeaseStep::idle;
-        if (!writes()) return LeaseStep::take;
-        return span_.contains(facts.needed) ? LeaseStep::run : LeaseStep::wind;
-    }
-
-    // --- from state to state
-    void granted(wire::LeaseMode mode, bool shared, ChunkSpan span = {}) {
-        mode_ = mode;
-        shared_ = shared || !span.whole();
-        span_ = span;
-        forgotten_ = false;
-        if (state_ == State::none) state_ = State::held;
-    }
-    void wind() {
-        if (state_ == State::held) state_ = State::winding;
-    }
-    void release() { state_ = State::releasing; }
-    void keep() {  // the commit that was to give it back has failed
-        if (state_ == State::releasing) state_ = State::winding;
-    }
-    void forget() {
-        keep();
-        mode_ = wire::LeaseMode::none;
-        forgotten_ = true;
-    }
-    void end() {
-        state_ = State::none;
-        mode_ = wire::LeaseMode::none;
-        shared_ = forgotten_ = false;
-        span_ = {};
-    }
-
-    // --- messages that cross
-    bool may_ask() const { return !asking_ && giving_back_ == 0; }
-    void ask() { asking_ = true; }
-    void answered() { asking_ = false; }
-    void give_back() {
-        ++gave_back_;
-        ++giving_back_;
-    }
-    void gave_back() { --giving_back_; }
-    void closed() { ++gave_back_; }  // a Release gives it back, too
-    void recalled(uint64_t last_grant) { void_grants_ = std::max(void_grants_, last_grant); }
-    // With each request for a grant: how often it had been given back by then.
-    uint64_t times_given_back() const { return gave_back_; }
-    bool is_void(uint64_t grant, uint64_t times_given_back) const {
-        return grant <= void_grants_ || times_given_back != gave_back_;
-    }
+    bool is_exclusive() const { return exclusive_ != Exclusive::none; }
+    // An fallocate writes to the chunkds by itself, so a reclaim cannot suspend it.
+    bool may_suspend() const { return exclusive_ != Exclusive::running; }
+    const std::list<LeaseWaiter>& waiters() const { return waiters_; }
+    bool has_waiters() const { return !waiters_.empty(); }
+    bool has_readers() const { return !readers_.empty(); }
 
 private:
-    enum class State : uint8_t { none, held, winding, releasing };
+    enum class Phase : uint8_t { none, held, returning, releasing };
+    enum class Standing : uint8_t { confirmed, forgotten, reclaims_buffered, reclaims_all };
+    enum class Exclusive : uint8_t {
+        none,
+        preparing,  // it waits for a flush, or for the reopen
+        running,
+        resizing,  // the leader is setting the size
+    };
 
-    State state_ = State::none;
+    Phase phase_ = Phase::none;
+    Standing standing_ = Standing::confirmed;
+    Exclusive exclusive_ = Exclusive::none;
     wire::LeaseMode mode_ = wire::LeaseMode::none;
     ChunkSpan span_;
     bool shared_ = false;
-    bool forgotten_ = false;
-    bool asking_ = false;
-    uint64_t gave_back_ = 0;  // requests that gave it back, ever
-    int giving_back_ = 0;     // those under way
-    uint64_t void_grants_ = 0;
+    bool lost_ = false;
+    bool is_requested_ = false;
+    bool is_revoked_ = false;  // the leader waits for the return
+    int unanswered_returns_ = 0;
+    uint64_t returns_ = 0;
+    uint64_t last_recalled_grant_ = 0;
+    uint64_t commit_request_ = 0;
+    std::set<uint64_t> flush_recalls_;
+    std::list<LeaseWaiter> waiters_;  // an empty deque would allocate
+    std::vector<Task> readers_;
 };
 
 }  // namespace lumeofs::client

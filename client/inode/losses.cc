@@ -163,7 +163,7 @@ void Losses::lose_data(const Inode& inode, Errc error, HandleId mapped) {
     fail_barriers(error);
     // Others may have written the file since its lease ended. A commit of ours may be in doubt.
     const uint64_t foreign_version =
-        inode.lost ? inode.shown().data_version + (inode.unwritten.committing() ? 2 : 1) : 0;
+        inode.is_lost() ? inode.shown().data_version + (inode.unwritten.committing() ? 2 : 1) : 0;
     if (mapped != 0) {
         lose({LossKind::data, inode.ino, mapped}, 0, error, foreign_version);
     } else {
@@ -176,7 +176,7 @@ void Losses::lose_data(const Inode& inode, Errc error, HandleId mapped) {
             lost_.put({LossKind::mark, inode.ino},
                       {LossEntry::kKeepsPending, error, foreign_version});
     }
-    if (inode.lost || inode.opens.handles == 0) return;
+    if (inode.is_lost() || inode.opens.handles == 0) return;
     for (const auto& [id, file] : handles_) {
         if (file->inode.get() != &inode) continue;
         const uint8_t flags = file->writer ? LossEntry::kOfWriter : 0;
@@ -366,8 +366,8 @@ Status Losses::tell_open(InodeId ino) { return take({LossKind::open_error, ino})
 Status Losses::tell_write(const Handle& file) {
     const LossKey key{LossKind::write_error, file.ino, file.id};
     const LossEntry* entry = lost_.find(key);
-    if (!entry && !file.inode->lost) return {};
-    Status status = file.inode->lost ? dead_handle() : lost_earlier(entry->error);
+    if (!entry && !file.is_lost()) return {};
+    Status status = file.is_lost() ? dead_handle() : lost_earlier(entry->error);
     // Further pieces of the same data may still fail.
     for (const LossKind kind : kExposures) stop_fencing(exposed_, kind, file.ino, file.id);
     if (!end_fences(file)) lost_.erase(key);
@@ -382,7 +382,7 @@ bool Losses::end_fences(const Handle& file) {
 }
 
 Status Losses::check_handle(const Handle& file) const {
-    if (file.inode->lost) return dead_handle();
+    if (file.inode->is_lost()) return dead_handle();
     const LossEntry* entry = lost_.find({LossKind::sync_error, file.ino, file.id});
     return entry ? lost_earlier(entry->error) : Status();
 }

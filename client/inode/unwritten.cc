@@ -32,7 +32,7 @@ WriteBackStep Unwritten::next_step(const WriteBackFacts& facts) const {
     const auto after_commit = [this](WriteBackStep step) { return committing() ? wait : step; };
     if (facts.has_unused_chunks) return after_commit(return_chunks);
     if (facts.is_small)
-        return due(facts.lease == State::winding) != 0 ? after_commit(send_inline) : wait;
+        return due(facts.lease == State::returning) != 0 ? after_commit(send_inline) : wait;
     if (commit_ == Request::cut) return wait;
     // The move must not overtake an inline write, and slots keep no order.
     if (facts.move_out_change != 0 && committing() && !facts.has_chunks) return wait;
@@ -43,8 +43,8 @@ WriteBackStep Unwritten::next_step(const WriteBackFacts& facts) const {
 }
 
 CommitStep Unwritten::next_commit(const WriteBackFacts& facts) const {
-    const bool winding = facts.lease == WriteBackFacts::Lease::winding;
-    if (committing() || (!is_awaited() && !winding)) return {};
+    const bool returning = facts.lease == WriteBackFacts::Lease::returning;
+    if (committing() || (!is_awaited() && !returning)) return {};
 
     uint64_t covered = committed_;
     for (const FlushJob& job : jobs_) {
@@ -57,19 +57,19 @@ CommitStep Unwritten::next_commit(const WriteBackFacts& facts) const {
 
     const bool moves = facts.move_out_change != 0;
     if (moves && (facts.move_refused || covered < facts.move_out_change)) return {};
-    const bool releases = winding && !facts.is_exclusive && buffer_.empty();
+    const bool releases = returning && !facts.is_exclusive && buffer_.empty();
     if (covered <= committed_ && !(releases && facts.ends_with_commit)) return {};
 
     // The mtime, and how far the chunks have got, go with a later commit. The first one cannot
     // wait: a previous holder recognises a conflict by the mtime.
     const bool may_wait = std::ranges::all_of(jobs_, &FlushJob::data_only) &&
                           facts.mtime_committed && facts.size_committed && !chunks.has_new() &&
-                          !winding && !moves && !is_late(facts.now);
+                          !returning && !moves && !is_late(facts.now);
     return {may_wait ? CommitStep::Kind::finish_jobs : CommitStep::Kind::commit, covered};
 }
 
-uint64_t Unwritten::due(bool winding) const {
-    uint64_t target = winding ? last_change() : 0;
+uint64_t Unwritten::due(bool returning) const {
+    uint64_t target = returning ? last_change() : 0;
     for (const FlushJob& job : jobs_) target = std::max(target, job.target);
     return target > committed_ ? target : 0;
 }

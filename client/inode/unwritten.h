@@ -41,7 +41,7 @@ enum class PendingMark : uint8_t {
 
 // The state of the lease, the file and the mount on which a step depends.
 struct WriteBackFacts {
-    enum class Lease : uint8_t { none, forgotten, held, winding };
+    enum class Lease : uint8_t { none, forgotten, held, returning };
 
     bool is_halted = false;     // the file is lost, or a commit is returning its lease
     bool leases_count = true;   // those of the session
@@ -97,8 +97,8 @@ public:
     // --- decisions
     WriteBackStep next_step(const WriteBackFacts& facts) const;
     CommitStep next_commit(const WriteBackFacts& facts) const;
-    uint64_t due(bool winding) const;  // the last change that is awaited; 0: none
-    bool is_late(Nanos now) const;     // it is to be written although nobody waits
+    uint64_t due(bool returning) const;  // the last change that is awaited; 0: none
+    bool is_late(Nanos now) const;       // it is to be written although nobody waits
 
     // --- events from programs
     void created(bool in_log) { goes_with_names_ = in_log; }

@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "client/inode/admission.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/permission_lease.h"
 
@@ -136,7 +137,7 @@ void Attributes::getattr(const Caller& caller, InodeId ino, Done<Attr> done) {
     const InodePtr inode = inodes_.find(ino);
     if (const auto attr = known(caller, ino)) return done(lent(caller, *attr));
     if (inode && inode->lease.releasing()) {
-        inode->readers.push_back([=, this] { getattr(caller, ino, done); });
+        inode->lease.reader_queued([=, this] { getattr(caller, ino, done); });
         return names_.log().hurry(names_.log().position_of(ino));
     }
     names_.getattr(caller, ino, [this, caller, done = std::move(done)](const MetaAnswer& answer) {
@@ -185,7 +186,7 @@ void Attributes::setattr(const Caller& caller,
     ++inode->opens.pending;
     flusher_.flush(inode, [=, this](const Status&) {
         --inode->opens.pending;
-        if (inode->lost) return done(Status(Errc::io, "the session was ended"));
+        if (!admit(*inode, done)) return;
         set(caller, ino, attrs, done);
     });
 }
@@ -196,8 +197,9 @@ bool Attributes::may_join_data(const Caller& caller,
                                const SetAttrs& attrs) const {
     const Unwritten& changes = inode.unwritten;
     if (changes.mark() != PendingMark::in_force && !changes.is_all_in_log()) return false;
-    if (!inode.dirty() || !inode.lease.writes() || !leases_.knows_attr(inode) || inode.exclusive ||
-        !inode.waiters.empty() || inodes_.losses().is_marked(inode.ino))
+    if (!inode.dirty() || !inode.lease.writes() || !leases_.knows_attr(inode) ||
+        inode.lease.is_exclusive() || inode.lease.has_waiters() ||
+        inodes_.losses().is_marked(inode.ino))
         return false;
     return is_plain(inode.held->attr, with_present(attrs, {})) &&
            changes_.would_log(caller, to_wire(inode.ino, attrs)) &&
@@ -245,7 +247,7 @@ void Attributes::set_size_in_order(const Caller& caller,
         if (Status data = losses.check_data_since(before); !data.is_ok()) return done(data);
         changes_.acks().after_log([=, this, &losses] {
             if (Status log = losses.check_names_since(before); !log.is_ok()) return done(log);
-            if (inode && inode->lost && inode->opens.handles > 0)
+            if (inode && inode->is_lost() && inode->opens.handles > 0)
                 return done(Status(Errc::io, "earlier changes were lost"));
             const std::optional<Attr> attr = known(caller, ino);
             const uint32_t flags = attr ? attr->flags : inode ? inode->shown().flags : 0;
@@ -342,9 +344,9 @@ void Attributes::resize(const Caller& caller,
             done(std::move(attr));
         };
         auto on_answer = [=, this](const MetaAnswer& answer) {
-            inode->resizing = false;
-            if (answer.status.code() == Errc::recall && !inode->lost) {  // it has forgotten it
-                inode->lease.forget();
+            inode->lease.resize_answered();
+            if (answer.status.code() == Errc::recall && !inode->is_lost()) {  // it has forgotten it
+                inode->lease.leader_forgot();
                 resize(caller, inode, attrs, done);
                 return end();
             }
@@ -361,7 +363,7 @@ void Attributes::resize(const Caller& caller,
         };
         wire::SetAttrT op = to_wire(inode->ino, attrs);
         op.leased = true;
-        inode->resizing = true;
+        inode->lease.resize_sent();
         names_.change_leased(caller, std::move(op), on_answer);
     });
 }

@@ -45,7 +45,7 @@ void CloseReports::send_committed() {
         wire::ClosedT op;
         std::erase_if(waiting_, [&](const Close& one) {
             const InodePtr inode = one.inode.lock();
-            if (inode && inode->lost) return true;
+            if (inode && inode->is_lost()) return true;
             const bool is_committed =
                 !inode || !inode->dirty() || inode->unwritten.committed() >= one.last_change;
             if (!is_committed || log_.position_of(InodeId{one.file.ino()}) != 0 ||

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "client/base/layout.h"
+#include "client/inode/admission.h"
 
 namespace lumeofs::client {
 namespace {
@@ -106,7 +107,7 @@ void Holes::seek_from(const Caller& caller,
                       Search search,
                       Done<uint64_t> done) {
     const InodePtr inode = file->inode;
-    if (inode->lost) return done(Status(Errc::io, "the session was ended"));
+    if (!admit(*inode, done)) return;
     if (offset >= kFileSizeLimit) return done(Errc::nxio);
     ++inode->opens.pending;
     flusher_.flush(inode, [=, this](const Status& flushed) {

@@ -26,7 +26,7 @@ bool LockFence::is_guarded(int32_t pid) const {
 
 // Only writes record their process.
 bool LockFence::has_guarded_changes(const Inode& inode) const {
-    if (inode.exclusive || inode.may_store()) return true;
+    if (inode.lease.is_exclusive() || inode.may_store()) return true;
     if (!inode.dirty()) return false;
     const std::vector<int32_t>& writers = inode.writers.pids();
     return writers.empty() || (inode.held && inode.held->gathered != SetAttrs{}) ||
@@ -44,7 +44,7 @@ void LockFence::on_locks_lost(const std::vector<uint64_t>& inodes) {
     }
     // A process that believes it holds the lock must not go on through a descriptor or mapping.
     for (const auto& [id, file] : inodes_.handles()) {
-        if (files.empty() || !file->writer || !file->inode || file->inode->lost) continue;
+        if (files.empty() || !file->writer || !file->inode || file->inode->is_lost()) continue;
         if (file->opener == 0 || !locks_.lost().check(file->opener).is_ok())
             files.insert(file->ino);
     }

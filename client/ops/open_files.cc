@@ -61,7 +61,7 @@ void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Ope
     ++inode->opens.pending;
     make_known(inode, flags | as_stored, [=, this](const Status& status) {
         --inode->opens.pending;
-        if (status.code() == Errc::no_session || inode->lost) {
+        if (status.code() == Errc::no_session || inode->is_lost()) {
             return open(caller, ino, flags, done);  // the next one
         }
         if (!status.is_ok()) {
@@ -92,7 +92,8 @@ void OpenFiles::open_ahead(const std::vector<InodeId>& files) {
     meta_.session_request(std::move(op), [this, batch](const MetaAnswer& answer) {
         if (!answer.status.is_ok()) no_batches_until_ = loop_.now() + kPauseAfterRefusedBatch;
         for (const auto& outcome : answer.reply.outcomes) {
-            if (outcome->op >= batch.size() || !outcome->attr || batch[outcome->op]->lost) continue;
+            if (outcome->op >= batch.size() || !outcome->attr || batch[outcome->op]->is_lost())
+                continue;
             const InodePtr& inode = batch[outcome->op];
             inode->opens.registered = inode->opens.cacheable = true;
             meta_.observe_time(outcome->attr->ctime_ns);
@@ -101,7 +102,7 @@ void OpenFiles::open_ahead(const std::vector<InodeId>& files) {
         }
         for (const InodePtr& inode : batch) {
             // An earlier try may have opened a file that this one has skipped.
-            inode->opens.registered |= answer.tries > 1 && !inode->lost;
+            inode->opens.registered |= answer.tries > 1 && !inode->is_lost();
             --inode->opens.pending;
             inode->opens.answered();
             leases_.advance(inode);
@@ -120,14 +121,14 @@ void OpenFiles::send_reopen(const InodePtr& inode, uint32_t flags, const StatusD
     op.ino = inode->ino.value;
     op.flags = inode->opens.asked_flags = flags;
     op.shares = true;
-    const uint64_t times = inode->lease.times_given_back();
+    const uint64_t times = inode->lease.returns();
     meta_.session_request(op, [=, this](const MetaAnswer& answer) {
-        if (answer.reply.waits_for_start && !inode->lost) {
+        if (answer.reply.waits_for_start && !inode->is_lost()) {
             loop_.after(kPauseWhileStopped, [=, this] { send_reopen(inode, flags, done); });
             return;
         }
         done(answer.status);
-        if (answer.status.is_ok() && !inode->lost) {
+        if (answer.status.is_ok() && !inode->is_lost()) {
             inode->opens.registered = true;
             inode->opens.registered_writer = (flags & kOpenWrite) == kOpenWrite;
             inode->opens.execution.registered = (flags & kOpenExecute) != 0;
@@ -151,8 +152,9 @@ void OpenFiles::make_known(const InodePtr& inode, uint32_t flags, StatusDone don
                            (!writer || (opens.registered_writer && !opens.writer_lapsed)) &&
                            (!executes || (opens.execution.registered && !opens.execution.lapsed)) &&
                            !inode->lacks_data();
-        if (inode->lost || known) {
-            done(inode->lost ? Status(Errc::no_session, "the session was ended") : ok_status());
+        if (inode->is_lost() || known) {
+            done(inode->is_lost() ? Status(Errc::no_session, "the session was ended")
+                                  : ok_status());
             return opens.answered();
         }
         wire::OpenT op;
@@ -162,9 +164,9 @@ void OpenFiles::make_known(const InodePtr& inode, uint32_t flags, StatusDone don
         op.shares = true;
         const bool for_pages = !opens_direct(flags) || (flags & OpenMode::kInternal) != 0;
         if (!writer && for_pages) op.paged_version = paged_version(inode->ino);
-        const uint64_t times = inode->lease.times_given_back();
+        const uint64_t times = inode->lease.returns();
         meta_.session_request(op, [=, this, is_own = inode->dirty()](const MetaAnswer& answer) {
-            if (answer.status.is_ok() && !inode->lost) {
+            if (answer.status.is_ok() && !inode->is_lost()) {
                 inode->opens.registered = true;
                 inode->opens.registered_writer |= writer;
                 inode->opens.execution.registered |= executes;
@@ -329,7 +331,7 @@ void OpenFiles::create(const Caller& caller,
     // Its lease ends in this batch of the log. A batch of its own would delay the next fsync.
     const InodePtr previous = std::exchange(last_synced_, {}).lock();
     if (previous && previous->lease.writes() && !previous->opens.wanted())
-        leases_.wind_down(previous);
+        leases_.return_lease(previous);
     inodes_.begin_create();
     changes_.carry_out(caller, std::move(op), [=, this](const MetaAnswer& answer) {
         const InodeId ino{answer.reply.attr ? answer.reply.attr->ino : 0};
@@ -364,7 +366,7 @@ void OpenFiles::create(const Caller& caller,
         inode->unwritten.created(answer.logged);
         inode->opens.registered = true;
         inode->opens.registered_writer = wants_write(flags);
-        leases_.take(inode, inode->lease.times_given_back(), answer.reply);
+        leases_.take(inode, inode->lease.returns(), answer.reply);
         locks_.opened(ino, answer.reply);
         inode->opens.created = !existed;
         if (answer.data_pending) {
@@ -450,7 +452,7 @@ void OpenFiles::report_use(const wire::RecallT& question, bool has_waited) {
 }
 
 void OpenFiles::close_if_unused(const InodePtr& inode) {
-    if (!inode->opens.wanted() && !inode->lost) close(inode, lingers_);
+    if (!inode->opens.wanted() && !inode->is_lost()) close(inode, lingers_);
 }
 
 // Changes are written back, the lease ends, the leader forgets the open.
@@ -471,13 +473,13 @@ void OpenFiles::close(const InodePtr& inode, bool may_linger) {
             return linger(inode);
         }
         if (may_linger && !inode->held->ends_with_commit() && flusher_.send_ahead(inode)) return;
-        return leases_.wind_down(inode);
+        return leases_.return_lease(inode);
     }
     // Each of them ends in advance(), which comes back.
-    if (inode->busy() || inode->opens.asking || !inode->waiters.empty()) return;
+    if (inode->busy() || inode->opens.asking || inode->lease.has_waiters()) return;
     if (names_.log().position_of(inode->ino) != 0) return close_behind_log(inode);
     if (!inode->opens.registered) {
-        return inode->lease.held() ? leases_.wind_down(inode) : inodes_.forget(inode);
+        return inode->lease.held() ? leases_.return_lease(inode) : inodes_.forget(inode);
     }
     if (may_linger && !inode->opens.wanted_elsewhere) {
         if (!may_cache(*inode)) return linger(inode);
@@ -487,10 +489,10 @@ void OpenFiles::close(const InodePtr& inode, bool may_linger) {
     }
     if (inode->lease.held()) inode->end_lease();  // Release gives it back too
     inode->opens.ask([this, inode] {
-        if (inode->lost) return inode->opens.answered();
+        if (inode->is_lost()) return inode->opens.answered();
         inode->opens.registered = inode->opens.registered_writer = false;
         inode->opens.execution.registered = false;
-        inode->lease.closed();
+        inode->lease.close_sent();
         locks_.closed(inode->ino);
         to_release_.push_back(inode);
         if (!gathering_) send_releases();
@@ -564,7 +566,7 @@ void OpenFiles::run_lingering() {
         const InodePtr inode = std::move(first->second);
         lingering_.erase(first);
         inode->opens.lingering = false;
-        if (!inode->opens.wanted() && !inode->lost) close(inode, false);
+        if (!inode->opens.wanted() && !inode->is_lost()) close(inode, false);
     }
     gathering_ = false;
     send_releases();

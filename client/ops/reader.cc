@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "client/base/layout.h"
+#include "client/inode/admission.h"
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
@@ -94,27 +95,27 @@ void Reader::resume() {
 void Reader::attempt(const ReadPtr& read) {
     const InodePtr inode = read->file->inode;
     Done<ReadData> done = [this, read, inode](Result<ReadData> data) {
-        const bool gone = data.code() == Errc::noent && !inode->lost;
+        const bool gone = data.code() == Errc::noent && !inode->is_lost();
         if (!gone) return read->answer(std::move(data));
         if (read->tries-- == 0) return read->answer(Status(Errc::io, "a chunk is gone"));
         // With answers about the layout that are on their way: a copy may have taken its place.
         if (inode->held) inode->void_data();
         attempt(read);
     };
-    if (inode->lost) return done(Status(Errc::io, "the session was ended"));
+    if (!admit(*inode, done)) return;
     if (read->range.length == 0) return done(ReadData{});
     auto again = [this, read] { attempt(read); };
     // Our last commit is not answered yet: the leader's answer could lack it.
     if (inode->lease.releasing() || inode->lease.forgotten()) {
-        inode->readers.push_back(again);
+        inode->lease.reader_queued(again);
         return leases_.hurry_log(*inode);
     }
     if (inode->lease.held() && !meta_.lease_valid()) return stalled_.push_back(again);
     const ChunkSpan needed = ChunkSpan::of_bytes(read->range.offset, read->range.length);
     if (!inode->lease.span().contains(needed) && !planted_bug("client.reads_outside_span")) {
-        inode->readers.push_back(again);
+        inode->lease.reader_queued(again);
         leases_.hurry_log(*inode);
-        return leases_.wind_down(inode);
+        return leases_.return_lease(inode);
     }
     if (inode->lease.held()) return read_leased(read, std::move(done));
     read_unleased(read, std::move(done));
@@ -217,7 +218,7 @@ void Reader::read_unleased(const ReadPtr& read, Done<ReadData> done) {
     ++inode->opens.pending;
     meta_.query(read->caller, op, [=, this](const MetaAnswer& answer) {
         --inode->opens.pending;
-        if (inode->lost) return done(Status(Errc::io, "the session was ended"));
+        if (!admit(*inode, done)) return;
         if (!answer.status.is_ok()) return done(answer.status);
         if (!answer.reply.attr) return done(Status(Errc::corrupt, "a layout without attributes"));
         const wire::AttrT& attr = *answer.reply.attr;

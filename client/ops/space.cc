@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "client/base/layout.h"
+#include "client/inode/admission.h"
 
 namespace lumeofs::client {
 namespace {
@@ -40,7 +41,7 @@ struct Space::Job {
 
 void Space::fallocate(
     const Caller& caller, const HandlePtr& file, uint32_t mode, DataRange range, StatusDone done) {
-    if (file->inode->lost) return done(Status(Errc::io, "the session was ended"));
+    if (!admit(*file->inode, done)) return;
     if (range.length == 0) return done(Status(Errc::inval));
     if (range.offset >= kFileSizeLimit || range.length > kFileSizeLimit - range.offset) {
         return done(Status(Errc::fbig));
@@ -72,7 +73,7 @@ void Space::check_room(const JobPtr& job) {
 template <typename Next>
 auto Space::then(const JobPtr& job, Next next) {
     return [=, this](const Status& status) {
-        status.is_ok() && !job->inode->lost ? next() : end_step(job, status);
+        status.is_ok() && !job->inode->is_lost() ? next() : end_step(job, status);
     };
 }
 
@@ -110,7 +111,7 @@ void Space::end_step(const JobPtr& job, const Status& status) {
     const auto go_on = [=, this](const Status& flushed) {
         const Task leave = job->leave;
         const Errc code = status.code();
-        if (code == Errc::recall && !inode->lost) inode->lease.forget();
+        if (code == Errc::recall) inode->lease.leader_forgot();
         if (code == Errc::ok) job->from = job->step_end;
         Status result = code == Errc::recall || code == Errc::conflict ? Status() : status;
         if (!losses_.check_data_since(job->losses_before).is_ok()) {
@@ -122,7 +123,7 @@ void Space::end_step(const JobPtr& job, const Status& status) {
         leave();
         if (!more) job->done(result);
     };
-    if (inode->lost) return go_on(Status(Errc::io, "the session was ended"));
+    if (!admit(*inode, go_on)) return;
     Held& held = job->held();
     held.cache.clear();
     inode->extents.reset();
@@ -180,7 +181,7 @@ void Space::punch_whole(const JobPtr& job) {
     op.truncate_generation = job->held().truncate_generation;
     names_.write_back(op, [=, this](const MetaAnswer& answer) {
         if (answer.reply.attr) job->inode->learn(*answer.reply.attr);
-        if (answer.status.is_ok() && !job->inode->lost) {
+        if (answer.status.is_ok() && !job->inode->is_lost()) {
             // A range that is not noted as a hole here is asked for when it matters.
             auto& chunks = job->held().layout.chunks;
             chunks.erase(chunks.lower_bound(op.first), chunks.lower_bound(op.first + op.count));
@@ -214,7 +215,7 @@ void Space::reserve(const JobPtr& job) {
         flusher_.writable_chunk(*job->inode, job->from, job->step_end - job->from);
     if (!chunk || tail) return make_writable(job, tail, [=, this] { reserve(job); });
     const auto leave_out = [=, this](const Result<std::vector<DataRange>>& taken) {
-        if (!taken || job->inode->lost) return end_step(job, taken.status());
+        if (!taken || job->inode->is_lost()) return end_step(job, taken.status());
         const std::vector<DataRange> free = all_but(*taken, job->in_chunk());
         job->ranges.assign(free.begin(), free.end());
         if (!job->ranges.empty() && job->ranges[0].length > kMaxIoBytes) {
@@ -260,7 +261,7 @@ void Space::make_writable(const JobPtr& job, bool tail, const Task& next) {
     job->is_tail_announced |= tail;
     names_.write_back(op, [=, this](const MetaAnswer& answer) {
         if (answer.reply.attr) job->inode->learn(*answer.reply.attr);
-        if (!answer.status.is_ok() || job->inode->lost) return end_step(job, answer.status);
+        if (!answer.status.is_ok() || job->inode->is_lost()) return end_step(job, answer.status);
         job->held().grower = true;
         job->held().layout.adopt(answer.reply.grants);
         job->caller.waits() ? next() : end_step(job, Status(Errc::canceled));

@@ -3,6 +3,7 @@
 
 #include <sys/stat.h>
 
+#include "client/inode/admission.h"
 #include "client/rpc/convert.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
@@ -90,7 +91,7 @@ void ViewFiles::read(const Caller& caller,
                      const HandlePtr& file,
                      DataRange range,
                      Done<ReadData> done) {
-    if (file->inode->lost) return done(Errc::io);
+    if (!admit(*file->inode, done)) return;
     if (file->inode->held->small()) return reader_.read(caller, file, range, std::move(done));
     reader_.read(caller, file, range, [=, this](const Result<ReadData>& data) {
         wire::GetAttrT op;

@@ -58,7 +58,7 @@ void Writer::submit(const Caller& caller,
 
 // A page that took the error of an earlier loss would be lost too, and tell no program.
 Status Writer::tell_loss(const Handle& file, Way way) {
-    return way == Way::of_page && !file.inode->lost ? Status() : losses_.tell_write(file);
+    return way == Way::of_page && !file.inode->is_lost() ? Status() : losses_.tell_write(file);
 }
 
 // A write that was waiting when its file was lost reports that loss too.
@@ -81,12 +81,12 @@ void Writer::write(const Caller& caller,
     }
     const ChunkSpan span =
         job.at_end ? ChunkSpan{} : ChunkSpan::of_bytes(job.offset, job.data.size());
-    if (leases_.may_write_now(*inode, span)) return admit(caller, file, job, std::move(done));
+    if (leases_.may_write_now(*inode, span)) return accept(caller, file, job, std::move(done));
     ++inode->opens.pending;
     const auto leased = [=, this](const Status& status) {
         --inode->opens.pending;
         if (!status.is_ok()) return done(failure(caller, *file, job.way, status));
-        if (caller.waits()) admit(caller, file, job, done);
+        if (caller.waits()) accept(caller, file, job, done);
     };
     leases_.need_write(inode, leased, span);
 }
@@ -125,10 +125,10 @@ void Writer::await_close(const Caller& caller,
 }
 
 // Requires: the write lease is held and counts, nobody has exclusive use.
-void Writer::admit(const Caller& caller,
-                   const HandlePtr& file,
-                   const WriteJob& job,
-                   Done<uint64_t> done) {
+void Writer::accept(const Caller& caller,
+                    const HandlePtr& file,
+                    const WriteJob& job,
+                    Done<uint64_t> done) {
     const InodePtr inode = file->inode;
     Held& held = *inode->held;
     const uint64_t offset = job.at_end ? held.size : job.offset, size = job.data.size();
@@ -206,17 +206,17 @@ void Writer::write_through(const Caller& caller,
 
 void Writer::close(const HandlePtr& file, StatusDone done) {
     const InodePtr inode = file->inode;
-    if (inode->lost || !inode->dirty() ||
+    if (inode->is_lost() || !inode->dirty() ||
         (!locks_.has_any(file->ino) && leases_.may_write_now(*inode) && acks_.close_early(*file))) {
         // A shell closes one descriptor of a redirection before its program has written.
         if (!inode->unwritten.has_only_mark()) losses_.closed(*file);
         return done(losses_.check_handle(*file));
     }
     const bool last =
-        inode->opens.handles == 1 && inode->opens.pending == 0 && inode->waiters.empty();
+        inode->opens.handles == 1 && inode->opens.pending == 0 && !inode->lease.has_waiters();
     // First, so that the commit carries the release. A mapping outlives the descriptor, and a log
     // that is opened for each line will need the lease again.
-    if (last && !inode->has_pages_alone() && !inode->opens.reopened) leases_.wind_down(inode);
+    if (last && !inode->has_pages_alone() && !inode->opens.reopened) leases_.return_lease(inode);
     flusher_.flush(inode, [this, file, done = std::move(done)](const Status& status) {
         acks_.after_log([=, this] { done(status.is_ok() ? losses_.check_handle(*file) : status); });
     });
@@ -229,7 +229,7 @@ void Writer::fsync(const Caller& caller, const HandlePtr& file, bool datasync, S
         file->inode->unwritten.end_mark();  // later synced data must be readable
         done(status.is_ok() ? lost : status);
     };
-    if (file->inode->lost) return tell(ok_status());
+    if (file->inode->is_lost()) return tell(ok_status());
     flusher_.flush(file->inode, datasync, std::move(tell));
 }
 

@@ -72,10 +72,10 @@ private:
     bool batches_pages(const Inode& inode) const;
     Status tell_loss(const Handle& file, Way way);
     Status failure(const Caller& caller, const Handle& file, Way way, const Status& status);
-    void admit(const Caller& caller,
-               const HandlePtr& file,
-               const WriteJob& job,
-               Done<uint64_t> done);
+    void accept(const Caller& caller,
+                const HandlePtr& file,
+                const WriteJob& job,
+                Done<uint64_t> done);
     void ask_quotas(const Caller& caller,
                     const HandlePtr& file,
                     const WriteJob& job,

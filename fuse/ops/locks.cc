@@ -48,7 +48,7 @@ void answer_unlock(const RequestPtr& request, client::HandleId handle, const Sta
     Session& s = request->session();
     const client::HandlePtr file = s.vfs().parts().handle(handle);
     if (!file || !file->may_map() || !file->inode || s.stopping()) return request->error(status);
-    if (!file->inode->lost && status.code() != Errc::io && status.code() != Errc::timedout)
+    if (!file->inode->is_lost() && status.code() != Errc::io && status.code() != Errc::timedout)
         return request->error(status);
     const pid_t thread = request->caller().pid;
     const uint64_t ino = s.vfs().shown_number(file->ino).value;

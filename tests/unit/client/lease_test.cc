@@ -1,77 +1,163 @@
 // SPDX-License-Identifier: Apache-2.0
-// The states of an inode's lease: what is done next in each of them, and which grants are void.
+// The lease's state machine as a table: events and facts, and the step that follows.
 #include "client/inode/lease.h"
 
 #include <doctest/doctest.h>
 
-namespace lumeofs::client {
+#include <functional>
+#include <vector>
+
+#include "client/inode/admission.h"
+
+namespace lumeofs::client::lease_test {
 namespace {
 
-constexpr auto kWrite = wire::LeaseMode::write;
+using Event = std::function<void(Lease&)>;
+using Events = std::vector<Event>;
 
-TEST_CASE("a lease that is recalled goes when nothing is unsaved, and every step is known") {
-    Lease lease;
-    LeaseFacts facts;
-    CHECK(lease.next(facts) == LeaseStep::idle);
-    facts.wanted = true;
-    CHECK(lease.next(facts) == LeaseStep::take);
-    lease.granted(kWrite, false);
-    CHECK(lease.next(facts) == LeaseStep::run);
-    facts = {.exclusive = true, .wanted = true};
-    CHECK(lease.next(facts) == LeaseStep::wait);
-    lease.wind();
-    CHECK(lease.next(facts) == LeaseStep::wait);
-    CHECK_FALSE(lease.may_write());
-    facts = {.wanted = true, .unsaved = true};
-    CHECK(lease.next(facts) == LeaseStep::flush);
-    lease.release();
-    CHECK(lease.next(facts) == LeaseStep::wait);
-    lease.keep();  // the commit was refused
-    CHECK(lease.next(facts) == LeaseStep::flush);
-    facts.unsaved = false;
-    CHECK(lease.next(facts) == LeaseStep::give_back);
-    lease.end();
-    CHECK(lease.gone());
-    CHECK(lease.next({.lost = true}) == LeaseStep::fail);
+Event granted(wire::LeaseMode mode, ChunkSpan span = {}) {
+    return [=](Lease& lease) { lease.granted(mode, false, span); };
+}
+Event queued(bool exclusive, ChunkSpan span = {}) {
+    return [=](Lease& lease) { lease.operation_queued({exclusive, {}, span}); };
 }
 
-TEST_CASE("a lease that the leader has forgotten is taken again before anything is flushed") {
+const Event kRead = granted(wire::LeaseMode::read);
+const Event kWrite = granted(wire::LeaseMode::write);
+const Event kPartial = granted(wire::LeaseMode::write, {2, 3});
+const Event kQueue = queued(false);
+const Event kRequest = &Lease::request_sent;
+const Event kReturn = &Lease::return_began;
+const Event kLastCommit = &Lease::last_commit_began;
+const Event kForget = &Lease::leader_forgot;
+const Event kLose = &Lease::file_lost;
+const Event kReclaim = [](Lease& lease) { lease.reclaim_began(Reclaim::buffered); };
+const Event kReclaimAll = [](Lease& lease) { lease.reclaim_began(Reclaim::all); };
+const Event kExclusive = [](Lease& lease) {
+    queued(true)(lease);
+    lease.take_next_waiter();
+};
+
+Lease after(const Events& events) {
     Lease lease;
-    lease.granted(kWrite, false);
-    lease.wind();
-    lease.release();
-    lease.forget();
-    CHECK_FALSE(lease.held());
-    CHECK(lease.busy());
-    CHECK(lease.next({.unsaved = true}) == LeaseStep::take);
-    CHECK(lease.next({.exclusive = true, .unsaved = true}) == LeaseStep::take);
-    lease.granted(kWrite, true);
-    CHECK(lease.next({.unsaved = true}) == LeaseStep::flush);  // it is recalled still
+    for (const Event& event : events) event(lease);
+    return lease;
 }
 
-TEST_CASE("a shared lease stays until an operation needs other chunks") {
-    Lease lease;
-    lease.granted(kWrite, true, {2, 3});
-    CHECK(lease.next({.wanted = true, .needed = {3, 3}}) == LeaseStep::run);
-    CHECK(lease.next({}) == LeaseStep::idle);
-    CHECK(lease.next({.wanted = true, .needed = {3, 4}}) == LeaseStep::wind);
-    CHECK(lease.next({.wanted = true}) == LeaseStep::wind);
+TEST_CASE("the lease has one next step in each state") {
+    using enum LeaseStep;
+    constexpr LeaseFacts kDirty{.needs_commit = true};
+    constexpr LeaseFacts kCommitting{.needs_commit = true, .change_unanswered = true};
+    struct Row {
+        Events events;
+        LeaseFacts facts;
+        LeaseStep step;
+    };
+    const std::vector<Row> table = {
+        {{}, {}, idle},
+        {{kWrite}, kDirty, idle},
+        {{kQueue}, {}, request},
+        {{kRead, kQueue}, {}, request},
+        {{kQueue, kRequest}, {}, wait},
+        {{kQueue, kRequest, &Lease::request_answered}, {}, request},
+        {{kQueue, &Lease::return_sent}, {}, wait},
+        {{kQueue, &Lease::return_sent, &Lease::return_answered}, {}, request},
+        {{kQueue, kWrite}, {}, run_waiter},
+        {{kQueue, kWrite}, {.is_session_valid = false}, wait},
+        {{kPartial, queued(false, {3, 3})}, {}, run_waiter},
+        {{kPartial, queued(false, {3, 4})}, {}, begin_return},
+        {{kPartial, kQueue}, {}, begin_return},
+
+        {{kReturn}, {}, idle},
+        {{kWrite, kReturn, kQueue}, {}, send_return},
+        {{kWrite, kReturn, kQueue}, kDirty, flush},
+        {{kWrite, kReturn, kLastCommit}, {}, wait},
+        {{kWrite, kReturn, kLastCommit, &Lease::commit_refused}, kDirty, flush},
+        {{kWrite, kReturn, kLastCommit, &Lease::ended}, {}, idle},
+
+        {{kWrite, kExclusive, kQueue}, {}, wait},
+        {{kWrite, kExclusive, kReturn}, {}, wait},
+        {{kWrite, kExclusive, kQueue, &Lease::exclusive_ended}, {}, run_waiter},
+        {{&Lease::reopen_began, kQueue}, {}, wait},
+        {{&Lease::reopen_began, kQueue, &Lease::reopen_ended}, {}, request},
+
+        {{kWrite, kForget}, kCommitting, request},
+        {{kWrite, kExclusive, kForget}, kDirty, request},
+        {{kWrite, kReturn, kForget}, {}, send_return},
+        {{kWrite, kReturn, kLastCommit, kForget}, kDirty, request},
+        {{kWrite, kReturn, kLastCommit, kForget, kWrite}, kDirty, flush},
+
+        {{kWrite, kReclaim}, kDirty, request},
+        {{kWrite, kReturn, kReclaim}, {}, request},
+        {{kWrite, kReclaim}, kCommitting, wait},
+        {{kWrite, kReclaim, kForget}, kCommitting, wait},
+        {{kWrite, kExclusive, &Lease::resize_sent, kReclaimAll}, {}, wait},
+        {{kWrite, kExclusive, &Lease::resize_sent, kReclaimAll, &Lease::resize_answered},
+         {},
+         request},
+        {{kWrite, kReclaim, kWrite}, kDirty, idle},
+
+        {{kWrite, kQueue, kLose}, {}, fail_waiters},
+        {{kWrite, kReclaim, kLose}, kDirty, fail_waiters},
+        {{kLose, &Lease::ended, kWrite}, {}, fail_waiters},
+    };
+    for (size_t row = 0; row < table.size(); ++row) {
+        CAPTURE(row);
+        CHECK(after(table[row].events).next_step(table[row].facts) == table[row].step);
+    }
 }
 
-TEST_CASE("grants that crossed their recall or a give-back are void") {
-    Lease lease;
-    const uint64_t before = lease.times_given_back();
-    CHECK_FALSE(lease.is_void(1, before));
-    lease.recalled(5);
-    CHECK(lease.is_void(5, before));
-    CHECK_FALSE(lease.is_void(6, before));
-    lease.give_back();
-    CHECK(lease.is_void(6, before));
-    CHECK_FALSE(lease.may_ask());  // before the leader knows
-    lease.gave_back();
-    CHECK(lease.may_ask());
-    CHECK_FALSE(lease.is_void(6, lease.times_given_back()));
+TEST_CASE("a grant is void if it has crossed its recall, a return, a close or the loss") {
+    const Event recall = [](Lease& lease) { lease.recall_received(5); };
+    const Event older_recall = [](Lease& lease) { lease.recall_received(2); };
+    struct Row {
+        Events events;
+        uint64_t grant;
+        bool is_accepted;
+    };
+    const std::vector<Row> table = {
+        {{}, 1, true},
+        {{recall}, 5, false},
+        {{recall, older_recall}, 5, false},
+        {{recall}, 6, true},
+        {{&Lease::return_sent, &Lease::return_answered}, 6, false},
+        {{&Lease::close_sent}, 6, false},
+        {{kLose}, 6, false},
+    };
+    for (size_t row = 0; row < table.size(); ++row) {
+        CAPTURE(row);
+        CHECK(after(table[row].events).accepts_grant(table[row].grant, 0) ==
+              table[row].is_accepted);
+    }
+    const Lease returned = after({&Lease::return_sent});
+    CHECK(returned.accepts_grant(6, returned.returns()));
+}
+
+TEST_CASE("a reclaim only widens, and suspends no exclusive operation that writes chunks") {
+    CHECK_FALSE(after({kWrite, kReclaim}).reclaims_all());
+    CHECK(after({kWrite, kReclaimAll, kReclaim}).reclaims_all());
+    CHECK_FALSE(after({kWrite, kReclaim}).held());
+    CHECK(after({kWrite, kExclusive}).may_suspend());
+    CHECK_FALSE(after({kWrite, kExclusive, &Lease::exclusive_flushed}).may_suspend());
+    CHECK(
+        after({kWrite, kExclusive, &Lease::exclusive_flushed, &Lease::resize_sent}).may_suspend());
+}
+
+TEST_CASE("a lost file admits no operation, and drops the callbacks that depend on it") {
+    const auto inode = std::make_shared<Inode>(InodeId{7}, nullptr);
+    Errc answer = Errc::ok;
+    const auto done = [&](const Status& status) { answer = status.code(); };
+    int calls = 0;
+    const auto callback = unless_lost(inode, [&] { ++calls; });
+    CHECK(admit(*inode, done));
+    CHECK(answer == Errc::ok);
+    callback();
+    inode->lease.file_lost();
+    CHECK_FALSE(admit(*inode, done));
+    CHECK(answer == Errc::io);
+    callback();
+    CHECK(calls == 1);
 }
 
 }  // namespace
-}  // namespace lumeofs::client
+}  // namespace lumeofs::client::lease_test

@@ -64,8 +64,8 @@ TEST_CASE("the write-back has one next step in each state") {
 
         {{kTouch}, {.is_small = true}, wait},
         {{kTouch, kFlush}, {.is_small = true}, send_inline},
-        {{kTouch}, {.lease = State::winding, .is_small = true}, send_inline},
-        {{}, {.lease = State::winding, .is_small = true}, wait},
+        {{kTouch}, {.lease = State::returning, .is_small = true}, send_inline},
+        {{}, {.lease = State::returning, .is_small = true}, wait},
         {{kTouch, kFlush, kCommit}, {.is_small = true}, wait},
 
         {{kWrite, kCommit}, {}, send_pieces},
@@ -104,11 +104,11 @@ TEST_CASE("a commit covers only what the chunkds have, and is sent only if it is
         {{kWrite, kFlush, kSend, kWrite, kFlush}, {}, {commit, 1}},
         {{kWrite, kFlush, kWrite, kSend}, {}, {commit, 2}},
         {{kWrite, kFlush, kSend, kCommit}, {}, {}},
-        {{kWrite, kSend}, {.lease = State::winding}, {commit, 1}},
+        {{kWrite, kSend}, {.lease = State::returning}, {commit, 1}},
 
-        {{}, {.lease = State::winding}, {}},
-        {{}, {.lease = State::winding, .ends_with_commit = true}, {commit, 0}},
-        {{}, {.lease = State::winding, .is_exclusive = true, .ends_with_commit = true}, {}},
+        {{}, {.lease = State::returning}, {}},
+        {{}, {.lease = State::returning, .ends_with_commit = true}, {commit, 0}},
+        {{}, {.lease = State::returning, .is_exclusive = true, .ends_with_commit = true}, {}},
 
         {{kWrite, kFlush, kSend, kWrite}, {.move_out_change = 2}, {}},
         {{kWrite, kFlush, kSend}, {.move_out_change = 1}, {commit, 1}},
