@@ -347,7 +347,7 @@ void CrashLedger::locks_changed(InodeId ino) {
 // Records the data version that the kernel's pages stem from. Stale pages keep their old one.
 void CrashLedger::note_pages(InodeId ino) {
     const InodePtr inode = mount_.inodes_.find(ino);
-    const bool may_map = inode && inode->opens.mappers > 0;
+    const bool may_map = inode && inode->opens.has_mappers();
     if (!may_map || !inode->pages.has_stores) {
         if (const auto gone = stores_.extract(ino)) remove(gone.mapped());
     } else if (!stores_.contains(ino)) {

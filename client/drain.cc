@@ -48,7 +48,7 @@ std::string Drain::step() {
         const bool writes = inode->lease.writes();
         if (!has_pages && writes && !inode->lease.has_waiters() && !may_be_appending(ino))
             mount_.leases_.return_lease(inode);
-        if (has_pages || writes || inode->busy() || inode->opens.asking)
+        if (has_pages || writes || inode->busy() || inode->opens.has_request())
             awaited = with_cause("inode " + ino.to_string(), mount_.waits_for(ino));
     }
     for (const auto& [serial, entry] : mount_.tracker.running()) {

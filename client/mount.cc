@@ -21,7 +21,7 @@ constexpr size_t kFilesSaid = 20;  // lines of the log when a stop gives up
 
 bool is_in_use(const Inodes::Table& active, InodeId ino) {
     const InodePtr inode = active.contains(ino) ? active.at(ino) : nullptr;
-    return inode && (inode->opens.handles > 0 || inode->dirty() || inode->pages.asking ||
+    return inode && (inode->opens.handles() > 0 || inode->dirty() || inode->pages.asking ||
                      inode->pages.lease == KernelPages::Lease::shared);
 }
 
@@ -44,7 +44,7 @@ void declare_lent(const KernelView& kernel, Declared* all) {
 void report_load(const RequestStats& stats, const Inodes& inodes, wire::RenewT* renewal) {
     renewal->release = own_release().name;
     for (const auto& [ino, inode] : inodes.all()) {
-        if (inode->opens.handles > 0) ++renewal->open_files;
+        if (inode->opens.handles() > 0) ++renewal->open_files;
     }
     for (const auto& [name, one] : stats.operations()) {
         renewal->operations += one.times.ever().count;
@@ -310,7 +310,7 @@ void Mount::remember_paths() {
     if (known_names_.cache().entries() == 0) return;
     std::vector<InodeId> pending;
     for (const auto& [ino, inode] : inodes_.all()) {
-        if (inode->dirty() || inode->opens.writers > 0) pending.push_back(ino);
+        if (inode->dirty() || inode->opens.writers() > 0) pending.push_back(ino);
     }
     for (const NameLog::Entry& entry : known_names_.log().entries()) {
         for (const auto& [ino, effect] : entry.touched) pending.push_back(ino);

@@ -137,10 +137,7 @@ void StateTransfer::resume(const wire::SavedClientT& state) {
         if (session_ == 0) {
             reopen(inode, state.alive_at_ns);
         } else {
-            inode->opens.registered = true;
-            inode->opens.registered_writer = inode->opens.writers > 0;
-            inode->opens.execution.registered = inode->opens.execution.handles > 0;
-            inode->opens.keeps_locks = inode->opens.handles == 0;
+            inode->opens.session_inherited();
         }
     }
 }
@@ -185,8 +182,8 @@ void StateTransfer::restore_handles(const wire::SavedClientT& state) {
         Inode& inode = *file->inode;
         if (is_lost) inode.lease.file_lost();
         inode.pages.has_stores |= saved->has_stores;
-        inode.opens.count(*file);
-        if (saved->attr) inode.opens.attr = to_attr(*saved->attr);
+        inode.opens.handle_opened(file->kind());
+        if (saved->attr) inode.last_attr = to_attr(*saved->attr);
         // Its program may have synced it (A7).
         if (file->writer) mount_.acks_.synced().add(file->ino);
     }
@@ -232,7 +229,7 @@ void StateTransfer::reopen(const InodePtr& inode, Nanos alive_at) {
         };
     // The ledger gives attributes only to a file with pages. The ctime also covers the others,
     // but a clock that is ahead hides a change from it.
-    const auto check = [=, paged = inode->opens.attr](const Status&, const Task& end) {
+    const auto check = [=, paged = inode->last_attr](const Status&, const Task& end) {
         const Attr& now = inode->held->attr;
         const bool has_other_data = paged.mode != 0 && now.data_version != paged.data_version;
         if ((has_other_data || now.ctime_ns > alive_at) && may_have_old_pages())
@@ -240,7 +237,7 @@ void StateTransfer::reopen(const InodePtr& inode, Nanos alive_at) {
         end();
     };
     inode->lease.reopen_began();
-    if (inode->opens.mappers > 0)
+    if (inode->opens.has_mappers())
         mount_.leases_.need_alone(
             inode, [lose](const Status&) { lose("lost"); }, check);
     mount_.pages.drop_inherited(inode);

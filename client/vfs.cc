@@ -406,8 +406,7 @@ void Vfs::reads_through_pages(HandleId handle) {
     const HandlePtr file = mount_->handle(handle);
     if (!file || file->is_dir() || file->cached) return;
     file->cached = true;
-    ++file->inode->opens.cached;
-    if (file->writer) --file->inode->opens.past;
+    if (file->writer) file->inode->opens.writer_became_cached();
 }
 
 void Vfs::flush(Caller caller, HandleId handle, StatusDone done) {

@@ -47,7 +47,7 @@ void Atimes::told(const wire::TouchT& op) {
         const InodeId ino{one.ino()};
         lay_over(names_.kept_attr(ino));
         if (const InodePtr inode = inodes_.find(ino))
-            lay_over(inode->held ? &inode->held->attr : &inode->opens.attr);
+            lay_over(inode->held ? &inode->held->attr : &inode->last_attr);
         const auto found = touched_.find(ino);
         if (found != touched_.end() && found->second.atime.bits() == one.atime())
             touched_.erase(found);

@@ -84,7 +84,7 @@ bool Flusher::send_ahead(const InodePtr& inode) {
 
 // A slot is quicker for whoever waits, unless it has to wait for the log all the same.
 bool Flusher::goes_in_log(const Inode& inode) const {
-    const bool unhurried = inode.opens.handles == 0 && !inode.unwritten.is_awaited();
+    const bool unhurried = inode.opens.handles() == 0 && !inode.unwritten.is_awaited();
     return inode.unwritten.goes_with_names() &&
            (unhurried || names_.log().position_of(inode.ino) != 0);
 }
@@ -102,7 +102,7 @@ uint64_t Flusher::write_back(const InodePtr& inode, T op, MetaDone done) {
         if (!answer.status.is_ok()) inode->unwritten.leave_log();
         done(std::move(answer));
     });
-    const bool streams = inode->opens.handles > 0 && !inode->held->small();
+    const bool streams = inode->opens.handles() > 0 && !inode->held->small();
     const bool is_awaited = inode->lease.has_waiters() || inode->lease.has_readers();
     if (streams || is_awaited || inode->lease.is_revoked() || inode->unwritten.is_awaited())
         names_.log().hurry(names_.log().end());

@@ -67,7 +67,7 @@ void Leases::note_unleased_read(const InodePtr& inode, uint64_t version) {
         use.quiet_reads = std::min(use.quiet_reads, 0);
     use.quiet_reads = std::min(use.quiet_reads + 1, kQuietReads);
     if (use.quiet_reads < kQuietReads || inode->lease.held() || inode->busy() ||
-        inode->opens.handles == 0 || inode->opens.asking || inode->has_pages_alone())
+        inode->opens.handles() == 0 || inode->opens.has_request() || inode->has_pages_alone())
         return;
     use.quiet_reads = 0;
     inode->lease.request_sent();
@@ -104,15 +104,15 @@ void Leases::hurry_log(const Inode& inode) {
 }
 
 void Leases::need_alone(const InodePtr& inode, StatusDone refused, Alone run) {
-    ++inode->opens.pending;
+    inode->opens.operation_began();
     StatusDone begin = [=, this](const Status& status) {
         if (!status.is_ok()) {
-            --inode->opens.pending;
+            inode->opens.operation_ended();
             return refused(status);
         }
         flusher_.flush(inode, [this, inode, refused, run](const Status& flushed) {
             const Task end = [this, inode] {
-                --inode->opens.pending;
+                inode->opens.operation_ended();
                 inode->lease.exclusive_ended();
                 advance(inode);
             };
@@ -210,7 +210,7 @@ void Leases::take(const InodePtr& inode, uint64_t returns_then, const wire::Meta
     // The leader may believe that we hold what was void before it came: it asks when it matters.
     if (!inode->lease.accepts_grant(reply.grant_number, returns_then)) return;
     if (reply.lease == wire::LeaseMode::none) {
-        if (!inode->lease.held() && reply.attr) inode->opens.attr = to_attr(*reply.attr);
+        if (!inode->lease.held() && reply.attr) inode->last_attr = to_attr(*reply.attr);
         return;
     }
     ++inode->serial;
@@ -221,8 +221,7 @@ void Leases::take(const InodePtr& inode, uint64_t returns_then, const wire::Meta
 void Leases::on_time() {
     for (const auto& [ino, inode] : inodes_.all()) {
         if (planted_bug("client.use_survives_lapse")) break;
-        inode->opens.writer_lapsed = inode->opens.registered_writer;
-        inode->opens.execution.lapsed = inode->opens.execution.registered;
+        inode->opens.session_lapsed();
     }
     const Inodes::Table inodes = inodes_.all();
     for (const auto& [ino, inode] : inodes) {
@@ -295,12 +294,12 @@ void Leases::on_recall(const wire::RecallT& recall) {
     }
     if (!inode) return acknowledge(ino, recall.number, recall.kind);
     if (!revoke) return on_flush_recall(inode, recall.number);
-    inode->opens.wanted_elsewhere = true;
+    inode->opens.lease_revoked();
     inode->lease.recall_received(recall.last_grant);
     if (!inode->lease.held() && !inode->lease.forgotten()) return give_back(inode);
     inodes_.obtain(ino);  // it is no longer cached
     // A closed file is released instead, so that the other session becomes its only opener.
-    if (inode->opens.registered && !inode->opens.wanted() && !inode->opens.asking &&
+    if (inode->opens.is_registered() && !inode->opens.wanted() && !inode->opens.has_request() &&
         !inode->busy() && !inode->unsaved() && !inode->lease.has_waiters() &&
         names_.log().position_of(ino) == 0)
         return events_.on_idle(inode);
@@ -389,12 +388,12 @@ void Leases::on_released(const InodePtr& inode, bool given_back) {
 std::vector<wire::OpenRecordT> Leases::declare() const {
     std::vector<wire::OpenRecordT> records;
     for (const auto& [ino, inode] : inodes_.all()) {
-        if (!inode->opens.registered && !inode->lease.held()) continue;
+        if (!inode->opens.is_registered() && !inode->lease.held()) continue;
         wire::OpenRecordT& record = records.emplace_back();
         record.ino = ino.value;
-        record.readers = inode->opens.registered ? 1 : 0;
-        record.writers = inode->opens.registered_writer ? 1 : 0;
-        record.executes = inode->opens.execution.registered;
+        record.readers = inode->opens.is_registered() ? 1 : 0;
+        record.writers = inode->opens.is_registered_writer() ? 1 : 0;
+        record.executes = inode->opens.execution() != Opens::Record::none;
         record.lease = inode->lease.mode();
         inode->lease.span().put(&record);
         if (auto slot = meta_.slot_of(inode->lease.commit_request());
@@ -498,10 +497,7 @@ void Leases::abandon(InodeId ino) {
     fail(inode);
     // The leader has it as open here still.
     const InodePtr closed = inodes_.obtain(ino);
-    closed->opens.registered = inode->opens.registered || inode->opens.asking;
-    closed->opens.registered_writer = inode->opens.registered_writer;
-    closed->opens.writer_lapsed = inode->opens.writer_lapsed;
-    closed->opens.keeps_locks = events_.has_locks(ino);
+    closed->opens.replaced(inode->opens, events_.has_locks(ino));
     events_.on_idle(closed);
 }
 

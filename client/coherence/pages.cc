@@ -49,7 +49,7 @@ std::vector<DataRange> take_refilled(KernelPages& pages, DataRange within, int32
 
 // A change of our own that commits later would look like a conflict.
 bool may_read_unleased(const Inode& inode) {
-    return inode.opens.mappers > 0 && !inode.pages.has_stores && !inode.unsaved() &&
+    return inode.opens.has_mappers() && !inode.pages.has_stores && !inode.unsaved() &&
            !inode.lease.writes() &&
            !std::ranges::all_of(inode.pages.held, &KernelPages::Request::is_write);
 }
@@ -84,7 +84,7 @@ void Pages::read(const InodePtr& inode,
         auto& refilled = inode->pages.refilled;
         if (refilled.size() == 2 * kRefillsNoted)
             refilled.erase(refilled.begin(), refilled.begin() + kRefillsNoted);
-        if (inode->opens.mappers > 0) refilled.push_back({range, caller.pid});
+        if (inode->opens.has_mappers()) refilled.push_back({range, caller.pid});
         const uint64_t number = ++last_number_;
         inode->pages.reading[number] = [=, this] { read(inode, range, caller, fetch, done); };
         fetch([=](Result<ReadData> data) {
@@ -215,7 +215,7 @@ Buffer Pages::under_passing(const Inode& inode, uint64_t offset, Buffer page) {
 void Pages::opened(const InodePtr& inode, bool still_right, const std::function<void(bool)>& go) {
     if (!forget_) return go(still_right);
     if (inode->pages.lease != Under::none) {
-        if (inode->opens.mappers == 0 || inode->may_store()) return go(still_right);
+        if (!inode->opens.has_mappers() || inode->may_store()) return go(still_right);
         return take_back(inode, [go] { go(false); });
     }
     const bool keeps = still_right && is_alone(*inode);
@@ -227,7 +227,7 @@ void Pages::opened(const InodePtr& inode, bool still_right, const std::function<
 // We have a lease of our own that is strong enough.
 bool Pages::is_alone(const Inode& inode) const {
     return leases_.counts(inode) && !inode.lease.busy() &&
-           (inode.opens.mappers == 0 || inode.lease.writes());
+           (!inode.opens.has_mappers() || inode.lease.writes());
 }
 
 void Pages::advance(const InodePtr& inode) {
@@ -240,7 +240,7 @@ void Pages::advance(const InodePtr& inode) {
     if (is_alone(*inode)) return granted(inode, Under::alone, {});
     if (meta_.cluster_stop() != 0 && may_read_unleased(*inode)) return serve_unleased(inode);
     if (std::exchange(pages.asking, true)) return;
-    if (inode->opens.mappers == 0) return ask_shared(inode);
+    if (!inode->opens.has_mappers()) return ask_shared(inode);
     leases_.need_write(inode, [this, inode](const Status& status) {
         inode->pages.asking = false;
         if (status.code() == Errc::rofs && may_read_unleased(*inode)) return serve_unleased(inode);
@@ -255,7 +255,8 @@ void Pages::ask_shared(const InodePtr& inode) {
         inode->pages.asking = false;
         const bool is_void =
             answer.status.is_ok() && answer.reply.grant_number <= inode->pages.void_grants;  // [27]
-        if (is_void || ends != read_lease_ends_ || inode->opens.mappers > 0) return advance(inode);
+        if (is_void || ends != read_lease_ends_ || inode->opens.has_mappers())
+            return advance(inode);
         granted(inode, Under::shared, answer.status);
     });
 }
@@ -300,7 +301,7 @@ void Pages::granted(const InodePtr& inode, Under lease, const Status& status) {
 
 uint64_t Pages::size_to_raise(const Attr& attr) {
     const InodePtr inode = inodes_.find(attr.ino);
-    if (!inode || inode->opens.handles == 0) return 0;
+    if (!inode || inode->opens.handles() == 0) return 0;
     const uint64_t displaced_end = inode->pages.displaced_end;
     if (displaced_end == 0 && inode->held && !inode->lease.shared()) return 0;
     const std::optional<Attr> before = std::exchange(inode->pages.told, attr);
@@ -308,7 +309,7 @@ uint64_t Pages::size_to_raise(const Attr& attr) {
     if (displaced_end == 0 && is_told) return 0;
     // A raise makes it drop `attr`: it would keep old rights, and pages whose lease is gone.
     const auto rights = [](const Attr& one) { return std::tuple(one.mode, one.uid, one.gid); };
-    if (rights(before.value_or(inode->opens.attr)) != rights(attr) || stale_.contains(inode.get()))
+    if (rights(before.value_or(inode->last_attr)) != rights(attr) || stale_.contains(inode.get()))
         return 0;
     if (inode->held || attr.size >= displaced_end) inode->pages.displaced_end = 0;
     // Our other writes tell of their ends when they are answered.
@@ -372,7 +373,7 @@ Done<uint64_t> Pages::track_write_back(const InodePtr& inode, Done<uint64_t> don
 
 bool Pages::may_be_mapped(InodeId ino) const {
     const InodePtr inode = inodes_.find(ino);
-    return inode && inode->opens.mappers > 0;
+    return inode && inode->opens.has_mappers();
 }
 
 // A flag of chattr(1) would refuse earlier stores, and they would replace an mtime. The kernel
@@ -389,7 +390,7 @@ void Pages::write_back(const InodePtr& inode, const Task& done) {
     if (!inode->lease.shared()) return done();
     const Task flush = [=, this] { flusher_.flush(inode, [done](const Status&) { done(); }); };
     // Also while the lease is being taken again, which may end in a conflict.
-    inode->has_pages_alone() && inode->opens.mappers > 0 ? take_back(inode, flush) : flush();
+    inode->has_pages_alone() && inode->opens.has_mappers() ? take_back(inode, flush) : flush();
 }
 
 void Pages::on_read_leases_gone() {
@@ -401,7 +402,7 @@ void Pages::on_read_leases_gone() {
 }
 
 void Pages::on_lease_gone(const InodePtr& inode) {
-    if (inode && inode->has_pages_alone() && inode->opens.mappers > 0) drop_stale(inode);
+    if (inode && inode->has_pages_alone() && inode->opens.has_mappers()) drop_stale(inode);
 }
 
 void Pages::abandon(const InodePtr& inode) {
@@ -431,10 +432,11 @@ void Pages::return_idle_leases() {
     std::vector<InodePtr> idle;
     for (const auto& [ino, inode] : inodes_.all()) {
         if (!leases_.may_write_now(*inode) || inode->dirty() || inode->busy() ||
-            inode->opens.handles == 0 || inode->opens.pending > 0 || inode->held->attr.nlink == 0)
+            inode->opens.handles() == 0 || inode->opens.operations() > 0 ||
+            inode->held->attr.nlink == 0)
             continue;
-        const bool is_cached =
-            inode->has_pages_alone() && inode->opens.was_read && inode->held->size > kIdlePagesMax;
+        const bool is_cached = inode->has_pages_alone() && inode->opens.was_read() &&
+                               inode->held->size > kIdlePagesMax;
         const Nanos used =
             std::max({inode->use.written_at, inode->use.read_at, inode->use.granted_at});
         if (!is_cached && loop_.now() - used > kIdleLeaseKept) idle.push_back(inode);
@@ -474,7 +476,7 @@ bool Pages::give_up(const InodePtr& inode) {
 void Pages::drop_inherited(const InodePtr& inode) {
     if (!forget_) return;
     inode->pages.valid_end = kFileSizeLimit;
-    inode->pages.lease = inode->opens.mappers > 0 ? Under::alone : Under::shared;
+    inode->pages.lease = inode->opens.has_mappers() ? Under::alone : Under::shared;
     drop_stale(inode);
 }
 
@@ -483,7 +485,7 @@ void Pages::take_back(const InodePtr& inode, Task gone) {
     if (gone) pages.gone.push_back(std::move(gone));
     if (pages.phase != Phase::open) return;
     pages.phase = Phase::due;
-    ++inode->opens.pending;
+    inode->opens.operation_began();
     const Nanos kept = std::max<Nanos>(0, pages.since + kPagesKept - loop_.now());
     loop_.after(kept, [this, inode] {
         inode->pages.since = loop_.now();
@@ -525,7 +527,7 @@ void Pages::sweep(const InodePtr& inode, Nanos patience) {
         if (stale_.erase(inode.get()) > 0 && stale_.empty()) {
             for (const Task& go : std::exchange(wait_for_fresh_, {})) go();
         }
-        --inode->opens.pending;
+        inode->opens.operation_ended();
         leases_.advance(inode);
         advance(inode);
     };

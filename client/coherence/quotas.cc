@@ -38,7 +38,7 @@ uint64_t skipped_by(const Held& held, DataRange range) {
 
 // A closed file that may be unlinked. It counts towards quotas until the leader hears of the close.
 bool awaits_release(const Inode& inode) {
-    return inode.opens.registered && !inode.opens.wanted() && !inode.is_lost() &&
+    return inode.opens.is_registered() && inode.is_unused() &&
            (!inode.held || inode.held->attr.nlink == 0);
 }
 

@@ -20,6 +20,16 @@ bool admit(const Inode& inode, const Answer& done) {
     return false;
 }
 
+// Keeps the file open at the leader until the returned callback runs.
+template <typename Callback>
+auto keep_open(InodePtr inode, Callback then) {
+    inode->opens.operation_began();
+    return [inode = std::move(inode), then = std::move(then)](const auto&... results) {
+        inode->opens.operation_ended();
+        then(results...);
+    };
+}
+
 // Wraps a callback that has no purpose once the file is lost.
 template <typename Callback>
 auto unless_lost(InodePtr inode, Callback then) {

@@ -114,8 +114,7 @@ bool ClosedFiles::compact_one() {
     file.is_inline = inode.held->is_inline;
     file.shared = inode.lease.shared();
     file.unsettled = inode.unsettled;
-    file.executed = inode.opens.execution.registered;
-    file.execution_lapsed = inode.opens.execution.lapsed;
+    file.execution = inode.opens.execution();
     take_from(used_, file.ino);
     put(compact_, std::move(file));
     return true;
@@ -123,8 +122,7 @@ bool ClosedFiles::compact_one() {
 
 InodePtr ClosedFiles::expand(const Compact& file) const {
     auto inode = std::make_shared<Inode>(file.ino, read_budget_);
-    inode->opens.registered = inode->opens.cacheable = true;
-    inode->opens.execution = {.registered = file.executed, .lapsed = file.execution_lapsed};
+    inode->opens.restored_from_cache(file.execution);
     inode->lease.granted(wire::LeaseMode::read, file.shared);
     inode->unsettled = file.unsettled;
     inode->held = std::make_unique<Held>(read_budget_);

@@ -55,8 +55,7 @@ private:
         bool is_inline = false;
         bool shared = false;
         bool unsettled = false;
-        bool executed = false;
-        bool execution_lapsed = false;
+        Opens::Record execution = Opens::Record::none;
     };
     template <typename Row>
     struct Tier {

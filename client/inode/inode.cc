@@ -10,31 +10,6 @@
 
 namespace lumeofs::client {
 
-void Opens::count(const Handle& file) {
-    ++handles;
-    if (file.writer) ++writers;
-    if (file.may_map()) ++mappers;
-    if (file.executes()) ++execution.handles;
-    if (file.cached) ++cached;
-    if (file.writer && !file.cached) ++past;
-}
-
-void Opens::ask(Task request) {
-    if (asking) return waiting.push_back(std::move(request));
-    asking = true;
-    request();
-}
-
-void Opens::answered() {
-    asking = false;
-    asked_flags = 0;
-    if (waiting.empty()) return;
-    const Task next = std::move(waiting.front());
-    waiting.pop_front();
-    asking = true;
-    next();
-}
-
 WriteBackFacts Inode::write_back_facts() const {
     using State = WriteBackFacts::Lease;
     WriteBackFacts facts;
@@ -55,6 +30,15 @@ WriteBackFacts Inode::write_back_facts() const {
     facts.size_committed = held->size == held->attr.size;
     facts.ends_with_commit = held->ends_with_commit();
     return facts;
+}
+
+CloseFacts Inode::close_facts() const {
+    return {.has_lease = lease.held(),
+            .writes = lease.writes(),
+            .is_shared = lease.shared(),
+            .is_dirty = dirty(),
+            .ends_with_commit = held && held->ends_with_commit(),
+            .is_busy = busy() || lease.has_waiters()};
 }
 
 void Inode::note_writer(int32_t pid, const std::optional<CopyOwner>& user) {
@@ -94,7 +78,7 @@ void Inode::end_lease() {
     ++serial;
     extents.reset();
     if (!held) return;
-    opens.attr = held->attr;
+    last_attr = held->attr;
     use.had_quota = !held->quota_accounts.empty();
     held->cache.clear();
     if (!planted_bug("client.keep_grant_after_lease")) held.reset();
@@ -203,13 +187,13 @@ std::string Inode::describe() const {
     flag(dirty(), "dirty");
     flag(pages.phase != KernelPages::Phase::open, "taking pages back");
     count(pages.held.size(), "requests for pages");
-    count(opens.handles, "handles");
-    count(opens.pending, "pending");
+    count(opens.handles(), "handles");
+    count(opens.operations(), "pending");
     count(lease.waiters().size(), "waiters");
     flag(unwritten.is_awaited(), "awaited");
     count(unwritten.allocation.parked().size(), "parked pieces");
     count(unwritten.buffer().pieces_in_flight(), "pieces in flight");
-    count(opens.waiting.size() + (opens.asking ? 1 : 0), "requests about opens");
+    count(opens.requests(), "requests about opens");
     return text;
 }
 

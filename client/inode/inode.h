@@ -22,56 +22,11 @@
 #include "client/inode/extent_map.h"
 #include "client/inode/held.h"
 #include "client/inode/lease.h"
+#include "client/inode/opens.h"
 #include "client/inode/unwritten.h"
 #include "client/inode/writers.h"
-#include "common/env/loop.h"
 
 namespace lumeofs::client {
-
-struct Handle;
-
-struct Opens {
-    uint32_t handles = 0;
-    uint32_t writers = 0;
-    uint32_t past = 0;        // writers that go past the kernel's pages
-    uint32_t cached = 0;      // handles that read through them
-    uint32_t mappers = 0;     // handles whose mappings may be stored into: O_RDWR
-    uint32_t pending = 0;     // operations that keep it in the table
-    bool registered = false;  // the leader knows us as an opener
-    bool registered_writer = false;
-    // The leases have lapsed since, so the leader may have admitted a rival use (F7).
-    bool writer_lapsed = false;
-    // The same for running programs.
-    struct Execution {
-        uint32_t handles = 0;
-        bool registered = false;
-        bool lapsed = false;
-    };
-    Execution execution;
-    bool maybe_closed = false;  // since the last write; the kernel tells of the last close late
-    bool keeps_locks = false;   // of handles from before the file was taken from us
-    // Closed here, but the leader is told only after a while: it may be opened again, and many are
-    // told of at once. Not while another session wants it.
-    bool lingering = false;
-    Nanos linger_until = 0;
-    bool behind_log = false;        // its close waits for the name log
-    bool wanted_elsewhere = false;  // its lease was recalled since it was opened last
-    Attr attr;                      // as last known, for an open that brings no lease
-    bool cacheable = false;         // its read lease may outlast the last close
-    bool created = false;           // by a handle that is still open
-    bool was_read = false;
-    bool was_appended = false;  // through a handle that is closed
-    bool reopened = false;      // and then opened for appending again
-    bool asking = false;
-    uint32_t asked_flags = 0;  // of the Open that is under way
-    std::list<Task> waiting;   // an empty deque would allocate
-
-    bool wanted() const { return handles > 0 || pending > 0 || keeps_locks; }
-    void count(const Handle& file);  // one more
-    // Requests to the leader go one at a time, in order: a Release must not overtake an Open.
-    void ask(Task request);
-    void answered();
-};
 
 // Recent use of the file, which decides what lease to request and how long to keep it.
 struct LeaseUse {
@@ -144,7 +99,7 @@ struct PageBatch {
 struct Inode {
     Inode(InodeId number, std::shared_ptr<CacheBudget> budget)
         : ino(number), cache_budget(std::move(budget)) {
-        opens.attr.ino = number;
+        last_attr.ino = number;
     }
 
     const InodeId ino;
@@ -153,6 +108,7 @@ struct Inode {
     bool unsettled = false;     // another writer has left InodeFlags::kOverwriting
     bool opened_ahead = false;  // by DirectoryPrefetch, and by no program yet
     Opens opens;
+    Attr last_attr;  // shown while there is no lease
     Lease lease;
     LeaseUse use;
     std::unique_ptr<Held> held;  // while the lease is held, or taken again
@@ -180,16 +136,18 @@ struct Inode {
     // Its writer has lost data that it may have closed. While it is dirty, that writer is here.
     bool lacks_data() const { return (shown().flags & InodeFlags::kDataPending) != 0; }
     bool idle() const {
-        return !opens.wanted() && !opens.asking && !lease.held() && !busy() && !lease.has_waiters();
+        return !opens.wanted() && !opens.has_request() && !lease.held() && !busy() &&
+               !lease.has_waiters();
     }
+    bool is_unused() const { return !opens.wanted() && !is_lost(); }  // it may be closed
     bool has_pages_alone() const { return pages.lease == KernelPages::Lease::alone; }
     // Programs may store into them, and nobody is told.
-    bool may_store() const { return has_pages_alone() && lease.writes() && opens.mappers > 0; }
+    bool may_store() const { return has_pages_alone() && lease.writes() && opens.has_mappers(); }
     // Below this offset, there may be stores into a mapping that have not become writes here yet.
     // That outlasts may_store() while a lost lease is taken again, and after a restart.
     uint64_t pending_stores_end() const {
         if (!pages.write_backs.empty()) return kFileSizeLimit;
-        return has_pages_alone() && opens.mappers > 0 ? pages.valid_end : 0;
+        return has_pages_alone() && opens.has_mappers() ? pages.valid_end : 0;
     }
 
     // These leave the facts of the mount at their defaults.
@@ -197,6 +155,7 @@ struct Inode {
         return {unsaved(), unwritten.committing() || unwritten.allocation.under_way()};
     }
     WriteBackFacts write_back_facts() const;
+    CloseFacts close_facts() const;
     void note_writer(int32_t pid, const std::optional<CopyOwner>& user);  // before its write
 
     // The reply of Open, Make or AcquireLease gave us the lease.
@@ -209,7 +168,7 @@ struct Inode {
     void learn(const wire::AttrT& attr);
     void write(uint64_t offset, const Buffer& data, int64_t now_ns);  // into memory
     // With our changes: what is known, or an answer of the leader.
-    Attr shown() const { return overlaid(held ? held->attr : opens.attr); }
+    Attr shown() const { return overlaid(held ? held->attr : last_attr); }
     Attr overlaid(Attr attr) const;
 
     // --- small files
@@ -259,6 +218,9 @@ struct Handle {
 
     bool may_map() const { return (flags & OpenMode::kAccess) == 2; }  // and store
     bool executes() const { return (flags & OpenMode::kExecute) != 0; }
+    HandleKind kind() const {
+        return {{writer, executes()}, may_map(), cached, (flags & OpenMode::kAppend) != 0};
+    }
     bool is_lost() const { return inode && inode->is_lost(); }
     bool is_dir() const { return listing.has_value(); }
     bool is_view() const { return ViewNumbers::is_view(ino); }

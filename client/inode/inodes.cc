@@ -20,7 +20,7 @@ Inodes::~Inodes() {
     auto drop_waiters = [](Inode& inode) {
         inode.lease.take_waiters();
         inode.unwritten.take_jobs(UINT64_MAX);
-        inode.opens.waiting.clear();
+        inode.opens.requests_dropped();
         inode.lease.take_readers();
         inode.pages = {};
     };
@@ -74,7 +74,7 @@ void Inodes::cache(const InodePtr& inode, Nanos now) {
 void Inodes::evict(InodeId ino) {
     if (!cached_.contains(ino)) return;
     const InodePtr inode = obtain(ino);
-    inode->opens.cacheable = false;
+    inode->opens.evicted();
     on_evicted(inode);
 }
 

@@ -176,7 +176,7 @@ void Losses::lose_data(const Inode& inode, Errc error, HandleId mapped) {
             lost_.put({LossKind::mark, inode.ino},
                       {LossEntry::kKeepsPending, error, foreign_version});
     }
-    if (inode.is_lost() || inode.opens.handles == 0) return;
+    if (inode.is_lost() || inode.opens.handles() == 0) return;
     for (const auto& [id, file] : handles_) {
         if (file->inode.get() != &inode) continue;
         const uint8_t flags = file->writer ? LossEntry::kOfWriter : 0;

@@ -118,7 +118,7 @@ void AppendCalls::delay(InodeId ino, Call& call, const wire::RecallT& recall) {
 
 bool AppendCalls::may_be_running(InodeId ino, const Call& call) const {
     const InodePtr inode = inodes_.find(ino);
-    if (!inode || inode->opens.writers == 0 || !inode->lease.may_write()) return false;
+    if (!inode || inode->opens.writers() == 0 || !inode->lease.may_write()) return false;
     return call.unanswered > 0 ||
            (call.may_continue && loop_.now() - call.answered_at < kGapBetweenParts);
 }

@@ -82,8 +82,9 @@ bool Attributes::lacks_flag(const Caller& caller, InodeId ino, uint32_t flag) co
 Attr Attributes::lent(const Caller& caller, Attr attr) {
     atimes_.lay_over(&attr);
     const InodePtr inode = inodes_.find(attr.ino);
-    const bool stable = !inode || (inode->lease.mode() == wire::LeaseMode::read && !inode->busy() &&
-                                   !inode->opens.registered_writer && !inode->opens.asking);
+    const bool stable =
+        !inode || (inode->lease.mode() == wire::LeaseMode::read && !inode->busy() &&
+                   !inode->opens.is_registered_writer() && !inode->opens.has_request());
     attr.attr_time = stable ? names_.lend_attr(caller, attr) : 0;
     if (meta_.views.is_in_snapshot(attr.ino)) attr.attr_time = kSnapshotLent;
     return attr;
@@ -104,7 +105,7 @@ Attr Attributes::lent_at_create(const Caller& caller,
                                 const std::string& name) {
     attr = lent(caller, std::move(attr), parent, name);
     const InodePtr inode = inodes_.find(attr.ino);
-    const bool is_new = inode && inode->opens.created && inode->opens.handles == 1;
+    const bool is_new = inode && inode->opens.is_new() && inode->opens.handles() == 1;
     if (is_new && attr.attr_time == 0 && attr.name_time > 0 && (attr.mode & 06000) == 0)
         attr.attr_time = names_.lend_attr(caller, attr, KernelView::kTimeOfNewFile);
     return attr;
@@ -177,18 +178,17 @@ void Attributes::setattr(const Caller& caller,
         inodes_.losses().buffered(caller, *inodes_.handle(inode->last_writer), false);
         return done(inode->shown());
     }
-    if (inode->opens.maybe_closed) flusher_.skip_empty_commit(*inode);
+    if (inode->opens.may_be_closed()) flusher_.skip_empty_commit(*inode);
     // The leader checks a change of owner against the committed size.
     if (!must_follow_data(*inode, attrs) &&
         (!inode->dirty() || changes_.quotas().may_gather(caller, *inode, attrs)))
         return set(caller, ino, attrs, std::move(done));
     if (may_join_data(caller, *inode, attrs)) return join_data(caller, inode, attrs, done);
-    ++inode->opens.pending;
-    flusher_.flush(inode, [=, this](const Status&) {
-        --inode->opens.pending;
+    const auto flushed = [=, this](const Status&) {
         if (!admit(*inode, done)) return;
         set(caller, ino, attrs, done);
-    });
+    };
+    flusher_.flush(inode, keep_open(inode, flushed));
 }
 
 // The change could be logged, but the first commit of the file's data would undo it (A8).
@@ -247,7 +247,7 @@ void Attributes::set_size_in_order(const Caller& caller,
         if (Status data = losses.check_data_since(before); !data.is_ok()) return done(data);
         changes_.acks().after_log([=, this, &losses] {
             if (Status log = losses.check_names_since(before); !log.is_ok()) return done(log);
-            if (inode && inode->is_lost() && inode->opens.handles > 0)
+            if (inode && inode->is_lost() && inode->opens.handles() > 0)
                 return done(Status(Errc::io, "earlier changes were lost"));
             const std::optional<Attr> attr = known(caller, ino);
             const uint32_t flags = attr ? attr->flags : inode ? inode->shown().flags : 0;
@@ -283,9 +283,9 @@ void Attributes::set_size(const Caller& caller,
 // this client dies.
 bool Attributes::may_gather(const Caller& caller, const Inode& inode, const SetAttrs& attrs) const {
     const bool ours = leases_.may_write_now(inode) && !inode.lease.shared();
-    const bool is_written = inodes_.handle(inode.last_writer) && !inode.opens.maybe_closed;
+    const bool is_written = inodes_.handle(inode.last_writer) && !inode.opens.may_be_closed();
     if (!ours || !is_written || caller.check || !inode.held->attr_known) return false;
-    if (!inode.opens.created && !changes_.acks().allowed().sole_writer) return false;
+    if (!inode.opens.is_new() && !changes_.acks().allowed().sole_writer) return false;
     if (sets_permissions(attrs) && (inode.held->attr.size > 0 || inode.unwritten.committing()))
         return false;
     return is_plain(inode.held->attr, attrs) && changes_.quotas().may_gather(caller, inode, attrs);

@@ -154,7 +154,7 @@ void DirectoryPrefetch::fetch(InodeId ino) {
             const InodePtr inode = inodes_.handle(file->handle)->inode;
             const File* listed = listed_.find(inode->ino);
             inode->opened_ahead = listed && listed->use == Use::prefetched;
-            if (!inode->opens.cacheable) credit_ = 0;  // this leader shares no read leases
+            if (!inode->opens.is_cacheable()) credit_ = 0;  // this leader shares no read leases
             if (inode->lease.mode() == wire::LeaseMode::read && !inode->held->small() &&
                 !files_.kernel_pages_hold(*inode))
                 reader_.prefetch(inode, 0, std::min(inode->held->size, kPrefetchedBytesMax));

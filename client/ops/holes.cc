@@ -109,9 +109,7 @@ void Holes::seek_from(const Caller& caller,
     const InodePtr inode = file->inode;
     if (!admit(*inode, done)) return;
     if (offset >= kFileSizeLimit) return done(Errc::nxio);
-    ++inode->opens.pending;
-    flusher_.flush(inode, [=, this](const Status& flushed) {
-        --inode->opens.pending;
+    const auto seek = [=, this](const Status& flushed) {
         if (!flushed.is_ok()) return done(flushed);
         const bool caches = may_cache(*inode) && !search.is_layout_stale;
         const auto window = std::make_shared<Window>();
@@ -136,7 +134,8 @@ void Holes::seek_from(const Caller& caller,
             wider.chunks = std::min<uint64_t>(search.chunks * kSearchWidens, UINT32_MAX);
             seek_in(caller, file, offset, wider, window, done);
         });
-    });
+    };
+    flusher_.flush(inode, keep_open(inode, seek));
 }
 
 void Holes::seek_in(const Caller& caller,

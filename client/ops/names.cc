@@ -210,7 +210,7 @@ void Names::lookup_dots(const Caller& caller, InodeId ino, bool parent, Done<Att
 bool Names::is_inside(InodeId ino) const {
     if (root_ == kRootInode || ino == root_ || ViewNumbers::is_view(ino)) return true;
     const InodePtr inode = inodes_.find(ino);
-    return (inode && inode->opens.handles > 0) || known_.leads(root_, ino);
+    return (inode && inode->opens.handles() > 0) || known_.leads(root_, ino);
 }
 
 void Names::check_inside(const Caller& caller, InodeId ino, StatusDone done) {

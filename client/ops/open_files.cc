@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/base/idle_time.h"
+#include "client/inode/admission.h"
 
 namespace lumeofs::client {
 namespace {
@@ -19,10 +20,14 @@ constexpr Nanos kGatherReleases = 5 * kMillisecond;
 constexpr uint64_t kCachedSizeMax = kChunkSize;
 constexpr size_t kLingeringMax = 1024;
 constexpr Nanos kPauseAfterRefusedBatch = 10 * kSecond;
-// In a stopped cluster a writer waits outside of Opens::ask(), so that readers can pass it.
+// In a stopped cluster a writer waits outside the queue of Opens, so that readers can pass it.
 constexpr Nanos kPauseWhileStopped = 250 * kMillisecond;
 
 bool wants_write(uint32_t flags) { return (flags & OpenMode::kAccess) != 0; }
+
+uint32_t open_flags_of(OpenUse use) {
+    return (use.writes ? kOpenWrite : kOpen) | (use.executes ? kOpenExecute : 0);
+}
 
 }  // namespace
 
@@ -58,9 +63,7 @@ void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Ope
     }
     const uint32_t as_stored = inodes_.losses().was_open_at_loss(ino) ? OpenMode::kAsStored : 0;
     const InodePtr inode = inodes_.obtain(ino);
-    ++inode->opens.pending;
-    make_known(inode, flags | as_stored, [=, this](const Status& status) {
-        --inode->opens.pending;
+    const auto known = [=, this](const Status& status) {
         if (status.code() == Errc::no_session || inode->is_lost()) {
             return open(caller, ino, flags, done);  // the next one
         }
@@ -73,7 +76,8 @@ void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Ope
             return;
         }
         add_handle(inode, caller, flags, {}, done);
-    });
+    };
+    make_known(inode, flags | as_stored, keep_open(inode, known));
 }
 
 bool OpenFiles::may_open_ahead() const {
@@ -86,8 +90,9 @@ void OpenFiles::open_ahead(const std::vector<InodeId>& files) {
     for (const InodeId ino : files) {
         Opens& opens = batch.emplace_back(inodes_.obtain(ino))->opens;
         batch.back()->opened_ahead = true;
-        ++opens.pending;
-        opens.ask([&] { op.batch.emplace_back(ino.value, paged_version(ino)); });  // runs at once
+        opens.operation_began();
+        opens.request_queued(
+            [&] { op.batch.emplace_back(ino.value, paged_version(ino)); });  // runs at once
     }
     meta_.session_request(std::move(op), [this, batch](const MetaAnswer& answer) {
         if (!answer.status.is_ok()) no_batches_until_ = loop_.now() + kPauseAfterRefusedBatch;
@@ -95,94 +100,83 @@ void OpenFiles::open_ahead(const std::vector<InodeId>& files) {
             if (outcome->op >= batch.size() || !outcome->attr || batch[outcome->op]->is_lost())
                 continue;
             const InodePtr& inode = batch[outcome->op];
-            inode->opens.registered = inode->opens.cacheable = true;
+            inode->opens.open_granted({}, true);
             meta_.observe_time(outcome->attr->ctime_ns);
             // The attributes would lack a change that was logged meanwhile.
             if (names_.log().position_of(inode->ino) == 0) leases_.take(inode, 0, *outcome);
         }
         for (const InodePtr& inode : batch) {
             // An earlier try may have opened a file that this one has skipped.
-            inode->opens.registered |= answer.tries > 1 && !inode->is_lost();
-            --inode->opens.pending;
-            inode->opens.answered();
+            if (answer.tries > 1) inode->opens.open_in_doubt();
+            inode->opens.operation_ended();
+            inode->opens.request_answered();
             leases_.advance(inode);
         }
     });
 }
 
 void OpenFiles::reopen(const InodePtr& inode, const StatusDone& done) {
-    const bool writer = inode->opens.writers > 0, executes = inode->opens.execution.handles > 0;
-    const uint32_t flags = (writer ? kOpenWrite : kOpen) | (executes ? kOpenExecute : 0);
-    inode->opens.ask([=, this] { send_reopen(inode, flags, done); });
+    const OpenUse use = inode->opens.use();
+    inode->opens.request_queued([=, this] { send_reopen(inode, use, done); });
 }
 
-void OpenFiles::send_reopen(const InodePtr& inode, uint32_t flags, const StatusDone& done) {
+void OpenFiles::send_reopen(const InodePtr& inode, OpenUse use, const StatusDone& done) {
+    inode->opens.open_sent(use);
     wire::OpenT op;
     op.ino = inode->ino.value;
-    op.flags = inode->opens.asked_flags = flags;
+    op.flags = open_flags_of(use);
     op.shares = true;
     const uint64_t times = inode->lease.returns();
     meta_.session_request(op, [=, this](const MetaAnswer& answer) {
         if (answer.reply.waits_for_start && !inode->is_lost()) {
-            loop_.after(kPauseWhileStopped, [=, this] { send_reopen(inode, flags, done); });
+            loop_.after(kPauseWhileStopped, [=, this] { send_reopen(inode, use, done); });
             return;
         }
         done(answer.status);
         if (answer.status.is_ok() && !inode->is_lost()) {
-            inode->opens.registered = true;
-            inode->opens.registered_writer = (flags & kOpenWrite) == kOpenWrite;
-            inode->opens.execution.registered = (flags & kOpenExecute) != 0;
+            inode->opens.open_granted(use, false);
             leases_.take(inode, times, answer.reply);
             locks_.opened(inode->ino, answer.reply);
         }
-        inode->opens.answered();
+        inode->opens.request_answered();
         leases_.advance(inode);
     });
 }
 
-// Makes sure that the leader knows of the open. Requires: the caller has raised `pending`.
+// Makes sure that the leader knows of the open. Requires: the caller keeps the file open.
 void OpenFiles::make_known(const InodePtr& inode, uint32_t flags, StatusDone done) {
-    inode->opens.ask([this, inode, flags, done = std::move(done)] {
-        const bool writer = wants_write(flags), executes = (flags & OpenMode::kExecute) != 0;
+    inode->opens.request_queued([this, inode, flags, done = std::move(done)] {
+        const OpenUse use{wants_write(flags), (flags & OpenMode::kExecute) != 0};
         Opens& opens = inode->opens;
         // One that was only not yet released is opened anew if it has no lease: it may get one.
-        const bool usable = opens.handles > 0 || inode->lease.writes() ||
+        const bool usable = opens.handles() > 0 || inode->lease.writes() ||
                             (inode->lease.held() && meta_.lease_valid());
-        const bool known = opens.registered && usable &&
-                           (!writer || (opens.registered_writer && !opens.writer_lapsed)) &&
-                           (!executes || (opens.execution.registered && !opens.execution.lapsed)) &&
-                           !inode->lacks_data();
-        if (inode->is_lost() || known) {
-            done(inode->is_lost() ? Status(Errc::no_session, "the session was ended")
-                                  : ok_status());
-            return opens.answered();
+        const bool is_lost = inode->is_lost();
+        if (is_lost || (opens.covers(use) && usable && !inode->lacks_data())) {
+            done(is_lost ? Status(Errc::no_session, "the session was ended") : ok_status());
+            return opens.request_answered();
         }
         wire::OpenT op;
         op.ino = inode->ino.value;
-        op.flags = (writer ? kOpenWrite : kOpen) | (executes ? kOpenExecute : 0);
-        inode->opens.asked_flags = op.flags;
+        op.flags = open_flags_of(use);
+        opens.open_sent(use);
         op.shares = true;
         const bool for_pages = !opens_direct(flags) || (flags & OpenMode::kInternal) != 0;
-        if (!writer && for_pages) op.paged_version = paged_version(inode->ino);
+        if (!use.writes && for_pages) op.paged_version = paged_version(inode->ino);
         const uint64_t times = inode->lease.returns();
         meta_.session_request(op, [=, this, is_own = inode->dirty()](const MetaAnswer& answer) {
             if (answer.status.is_ok() && !inode->is_lost()) {
-                inode->opens.registered = true;
-                inode->opens.registered_writer |= writer;
-                inode->opens.execution.registered |= executes;
-                inode->opens.writer_lapsed &= !writer;
-                inode->opens.execution.lapsed &= !executes;
-                inode->opens.cacheable = answer.reply.cacheable;
+                inode->opens.open_granted(use, answer.reply.cacheable);
                 leases_.take(inode, times, answer.reply);
                 locks_.opened(inode->ino, answer.reply);
             }
             // A create that found the file has opened it at the leader, so it needs a Release.
             // So may an Open that was waiting for a recall when the cluster stopped.
             if (answer.status.code() == Errc::txtbsy || answer.reply.waits_for_start)
-                inode->opens.registered = true;
+                inode->opens.open_in_doubt();
             done(answer.status.is_ok() && !is_own ? check_complete(answer.reply, flags)
                                                   : answer.status);
-            inode->opens.answered();
+            inode->opens.request_answered();
             leases_.advance(inode);
         });
     });
@@ -202,22 +196,18 @@ void OpenFiles::add_handle(const InodePtr& inode,
     if (caller.has_exact_ids) file->owner = CopyOwner{caller.uid, caller.gid, file->may_map()};
     if (!file->writer && inode->held) inode->held->mtime_committed = false;  // it may be a backup
     file->author = caller.author;
-    inode->opens.wanted_elsewhere = false;
-    if (file->writer) inode->opens.maybe_closed = false;
     if (file->writer) names_.kernel().forget_attr(inode->ino);  // a write may change its mode
-    if (file->writer)
-        inode->opens.reopened = inode->opens.was_appended && (flags & OpenMode::kAppend) != 0;
     const bool alone = inode->lease.writes() && !inode->lease.shared();
     // Each read must come here: for the atime; or as the kernel lets programs store into the pages
     // of an append-only file.
     const bool no_pages =
         attributes_.atimes().is_strict() || (inode->shown().flags & InodeFlags::kAppendOnly) != 0;
     const bool written_past =
-        no_pages || (file->writer ? file->may_map() && !alone : inode->opens.past > 0);
+        no_pages || (file->writer ? file->may_map() && !alone : inode->opens.has_direct_writers());
     file->cached = !opens_direct(flags) && !written_past;
-    if (inode->opens.handles == 0) inode->pages.watched_size = inode->shown().size;
+    if (inode->opens.handles() == 0) inode->pages.watched_size = inode->shown().size;
     const HandleId id = inodes_.open_handle(file);
-    inode->opens.count(*file);
+    inode->opens.handle_opened(file->kind());
     if (file->writer) inode->last_writer = id;
     if (created.exposed_by_opener) {
         const InodeId dir = names_.cache().leased_under(file->ino);
@@ -264,7 +254,7 @@ void OpenFiles::prepare(const HandlePtr& file, const Caller& caller, StatusDone 
     const bool appends = (file->flags & OpenMode::kAppend) != 0;
     const uint32_t forbids = appends ? InodeFlags::kImmutable : InodeFlags::kProtected;
     const bool just_told =
-        file->inode->opens.handles == 1 && (file->inode->shown().flags & forbids) == 0;
+        file->inode->opens.handles() == 1 && (file->inode->shown().flags & forbids) == 0;
     if (just_told) return done(Status());
     attributes_.getattr(caller, file->ino, [=](const Result<Attr>& attr) {
         done(attr && (attr->flags & forbids) != 0 ? Status(Errc::perm) : attr.status());
@@ -364,11 +354,9 @@ void OpenFiles::create(const Caller& caller,
         }
         const InodePtr inode = inodes_.obtain(ino);
         inode->unwritten.created(answer.logged);
-        inode->opens.registered = true;
-        inode->opens.registered_writer = wants_write(flags);
+        inode->opens.create_granted(wants_write(flags), !existed);
         leases_.take(inode, inode->lease.returns(), answer.reply);
         locks_.opened(ino, answer.reply);
-        inode->opens.created = !existed;
         if (answer.data_pending) {
             inode->note_writer(caller.pid, {});
             inode->unwritten.mark_pending();
@@ -400,21 +388,15 @@ void OpenFiles::release(HandleId id) {
     if (file->is_view()) return;
     inodes_.losses().released(*file);
     if (file->cached) note_kernel_pages(*file);
-    if (file->cached) --file->inode->opens.cached;
-    if (file->writer && !file->cached) --file->inode->opens.past;
-    --file->inode->opens.handles;
-    if (file->writer && --file->inode->opens.writers == 0) file->inode->opens.created = false;
-    if (file->writer) file->inode->opens.was_appended = (file->flags & OpenMode::kAppend) != 0;
-    if (file->may_map()) --file->inode->opens.mappers;
-    if (file->executes()) --file->inode->opens.execution.handles;
+    file->inode->opens.handle_closed(file->kind());
     // The next open decides about the pages that the kernel keeps.
     KernelPages& pages = file->inode->pages;
-    if (file->inode->opens.handles == 0 && pages.phase == KernelPages::Phase::open)
+    if (file->inode->opens.handles() == 0 && pages.phase == KernelPages::Phase::open)
         pages.lease = KernelPages::Lease::none;
     locks_.handle_closed(file->ino, id);
     const InodePtr inode = inodes_.find(file->ino);  // another one, if ours was lost
     if (!inode) return;
-    inode->opens.keeps_locks &= locks_.has_any(file->ino);
+    if (!locks_.has_any(file->ino)) inode->opens.last_lock_ended();
     close_if_unused(inode);
     closes_.released(*file);
 }
@@ -438,72 +420,71 @@ void OpenFiles::report_use(const wire::RecallT& question, bool has_waited) {
         Opens& opens = inode->opens;
         const bool writing = question.kind == wire::RecallKind::writing;
         // An Open that is under way counts. Its result may depend on this answer, so do not wait.
-        const uint32_t use = writing ? kOpenWrite : kOpenExecute;
-        answer.in_use = (writing ? opens.writers : opens.execution.handles) > 0 ||
-                        (opens.asked_flags & use) == use;
+        const auto use = writing ? &OpenUse::writes : &OpenUse::executes;
+        answer.in_use = opens.use().*use || opens.requested_use().*use;
         if (answer.in_use && !has_waited) {
             loop_.after(kLastCloseLate, [this, question] { report_use(question, true); });
             return;
         }
-        (writing ? opens.registered_writer : opens.execution.registered) &= answer.in_use;
+        if (!answer.in_use) writing ? opens.writing_ended() : opens.execution_ended();
     }
     inodes_.given_up(InodeId{question.ino});  // a create that is under way must open it again
     meta_.tell(answer);
 }
 
-void OpenFiles::close_if_unused(const InodePtr& inode) {
-    if (!inode->opens.wanted() && !inode->is_lost()) close(inode, lingers_);
+void OpenFiles::close_if_unused(const InodePtr& inode) { close(inode, lingers_); }
+
+CloseFacts OpenFiles::close_facts(const Inode& inode) const {
+    CloseFacts facts = inode.close_facts();
+    facts.is_in_log = names_.log().position_of(inode.ino) != 0;
+    const Held* held = inode.held.get();
+    if (held == nullptr) return facts;
+    facts.is_lease_cacheable = inode.lease.mode() == wire::LeaseMode::read &&
+                               leases_.knows_attr(inode) && held->attr.nlink > 0 &&
+                               held->size <= kCachedSizeMax && !locks_.tracks(inode.ino);
+    // An unlinked file counts towards its quotas until it is released. Small logged ones go
+    // together.
+    const bool holds_quota = held->attr.nlink == 0 && !held->quota_accounts.empty();
+    facts.may_delay = !holds_quota ||
+                      (inode.unwritten.goes_with_names() && held->size <= WriteBuffer::kPieceBytes);
+    return facts;
 }
 
 // Changes are written back, the lease ends, the leader forgets the open.
-void OpenFiles::close(const InodePtr& inode, bool may_linger) {
+void OpenFiles::close(const InodePtr& inode, bool may_delay) {
+    if (!inode->is_unused()) return;
     if (inodes_.find(inode->ino) == inode) inodes_.obtain(inode->ino);  // it is no longer cached
     flusher_.skip_empty_commit(*inode);
-    // An unlinked file counts towards its quotas until it is released. Small logged ones go
-    // together.
-    if (inode->held && inode->held->attr.nlink == 0 && !inode->held->quota_accounts.empty() &&
-        (!inode->unwritten.goes_with_names() || inode->held->size > WriteBuffer::kPieceBytes))
-        may_linger = false;
-    if (inode->lease.writes() && (inode->dirty() || inode->held->ends_with_commit())) {
-        // A log that is opened for each line is written back once per kLinger.
-        if (may_linger && inode->opens.reopened) return linger(inode);
-        // A stat or an open just after the close would wait for the commit that ends the lease.
-        if (may_linger && !inode->dirty() && !inode->lease.shared()) {
+    CloseFacts facts = close_facts(*inode);
+    facts.may_delay &= may_delay;
+    switch (inode->opens.next_step(facts)) {
+        case CloseStep::wait: return;
+        case CloseStep::linger: return linger(inode);
+        case CloseStep::linger_synced:
             if (inode->unwritten.goes_with_names()) last_synced_ = inode;
             return linger(inode);
-        }
-        if (may_linger && !inode->held->ends_with_commit() && flusher_.send_ahead(inode)) return;
-        return leases_.return_lease(inode);
+        case CloseStep::send_ahead:
+            if (!flusher_.send_ahead(inode)) leases_.return_lease(inode);
+            return;
+        case CloseStep::return_lease: return leases_.return_lease(inode);
+        case CloseStep::await_log: return close_behind_log(inode);
+        case CloseStep::cache:
+            if (inode->opens.was_read()) inode->held->cache.clear();  // the kernel has that data
+            return inodes_.cache(inode, loop_.now());
+        case CloseStep::release: return release_at_leader(inode);
+        case CloseStep::forget: return inodes_.forget(inode);
     }
-    // Each of them ends in advance(), which comes back.
-    if (inode->busy() || inode->opens.asking || inode->lease.has_waiters()) return;
-    if (names_.log().position_of(inode->ino) != 0) return close_behind_log(inode);
-    if (!inode->opens.registered) {
-        return inode->lease.held() ? leases_.return_lease(inode) : inodes_.forget(inode);
-    }
-    if (may_linger && !inode->opens.wanted_elsewhere) {
-        if (!may_cache(*inode)) return linger(inode);
-        // The kernel caches the data that was read.
-        if (inode->opens.was_read) inode->held->cache.clear();
-        return inodes_.cache(inode, loop_.now());
-    }
-    if (inode->lease.held()) inode->end_lease();  // Release gives it back too
-    inode->opens.ask([this, inode] {
-        if (inode->is_lost()) return inode->opens.answered();
-        inode->opens.registered = inode->opens.registered_writer = false;
-        inode->opens.execution.registered = false;
+}
+
+void OpenFiles::release_at_leader(const InodePtr& inode) {
+    if (inode->lease.held()) inode->end_lease();  // Release returns it too
+    inode->opens.request_queued([this, inode] {   // runs at once
+        inode->opens.release_sent();
         inode->lease.close_sent();
         locks_.closed(inode->ino);
         to_release_.push_back(inode);
         if (!gathering_) send_releases();
     });
-}
-
-bool OpenFiles::may_cache(const Inode& inode) const {
-    return inode.opens.cacheable && !inode.opens.registered_writer && !inode.opens.lingering &&
-           inode.lease.mode() == wire::LeaseMode::read && leases_.knows_attr(inode) &&
-           inode.held->attr.nlink > 0 && inode.held->size <= kCachedSizeMax &&
-           !locks_.tracks(inode.ino);
 }
 
 void OpenFiles::tick() {
@@ -513,12 +494,11 @@ void OpenFiles::tick() {
     inodes_.evict_older(loop_.now() - kIdleTimeMin);
 }
 
-// The leader may not know yet that it is open.
 void OpenFiles::close_behind_log(const InodePtr& inode) {
-    if (std::exchange(inode->opens.behind_log, true)) return;
+    if (!inode->opens.log_wait_began()) return;
     NameLog& log = names_.log();
     log.when_answered(log.position_of(inode->ino), [this, inode](const Status&) {
-        inode->opens.behind_log = false;
+        inode->opens.log_wait_ended();
         close_if_unused(inode);
     });
 }
@@ -532,7 +512,7 @@ void OpenFiles::send_releases() {
     for (size_t i = 1; i < inodes.size(); ++i) op.others.push_back(inodes[i]->ino.value);
     meta_.session_request(std::move(op), [this, inodes](const MetaAnswer&) {
         for (const InodePtr& inode : inodes) {
-            inode->opens.answered();
+            inode->opens.request_answered();
             close_if_unused(inode);
         }
     });
@@ -541,16 +521,16 @@ void OpenFiles::send_releases() {
 // --- closed, and not released yet
 
 void OpenFiles::linger(const InodePtr& inode) {
-    if (inode->opens.lingering) return;  // run_lingering() comes to it
-    inode->opens.lingering = true;
-    inode->opens.linger_until = loop_.now() + (inode->lease.held() ? kLinger : kGatherReleases);
+    if (inode->opens.lingers_until()) return;  // run_lingering() comes to it
+    Nanos until = loop_.now() + (inode->lease.held() ? kLinger : kGatherReleases);
     // A series of files is released together. A single one may be handed over to another host.
     const bool is_in_series = loop_.now() < std::exchange(series_until_, loop_.now() + kLinger);
     // Without a lease, nothing tells us that it was removed, and it counts until its release.
     const bool holds_quota = inode->use.had_quota && !inode->lease.held();
     if ((is_in_series && !holds_quota) || inode->unwritten.goes_with_names())
-        inode->opens.linger_until += kLinger - inode->opens.linger_until % kLinger;
-    lingering_.emplace(inode->opens.linger_until, inode);
+        until += kLinger - until % kLinger;
+    inode->opens.linger_began(until);
+    lingering_.emplace(until, inode);
     if (lingering_.size() > kLingeringMax) return run_lingering();
     if (lingering_.begin()->second == inode) {
         timer_.start(kGatherReleases, [this] { run_lingering(); });
@@ -565,8 +545,8 @@ void OpenFiles::run_lingering() {
         if (first->first > loop_.now() && lingering_.size() <= kLingeringMax / 2) break;
         const InodePtr inode = std::move(first->second);
         lingering_.erase(first);
-        inode->opens.lingering = false;
-        if (!inode->opens.wanted() && !inode->is_lost()) close(inode, false);
+        inode->opens.linger_ended();
+        close(inode, false);
     }
     gathering_ = false;
     send_releases();
@@ -577,12 +557,16 @@ void OpenFiles::run_lingering() {
 
 void OpenFiles::end_linger(InodeId ino) {
     const InodePtr inode = inodes_.find(ino);
-    if (!inode || inode->opens.wanted() || !(inode->opens.lingering || may_cache(*inode))) return;
-    auto [from, to] = lingering_.equal_range(inode->opens.linger_until);
-    auto at = std::find_if(from, to, [&](const auto& entry) { return entry.second == inode; });
-    if (at != to) lingering_.erase(at);
-    inode->opens.lingering = false;
-    inode->opens.wanted_elsewhere = true;  // or it lingers again once a commit has ended its lease
+    if (!inode || inode->opens.wanted()) return;
+    if (const std::optional<Nanos> until = inode->opens.lingers_until()) {
+        auto [from, to] = lingering_.equal_range(*until);
+        auto at = std::find_if(from, to, [&](const auto& entry) { return entry.second == inode; });
+        if (at != to) lingering_.erase(at);
+        inode->opens.linger_ended();
+    } else if (!inode->opens.may_cache(close_facts(*inode))) {
+        return;
+    }
+    inode->opens.release_hurried();  // or it lingers again once a commit has ended its lease
     close(inode, false);
 }
 

@@ -54,7 +54,7 @@ public:
     void reopen(const InodePtr& inode, const StatusDone& done);
     void descriptor_closed(Handle& file) {
         file.closing_until = loop_.now() + kLastCloseLate;
-        if (file.writer) file.inode->opens.maybe_closed = true;
+        if (file.writer) file.inode->opens.writer_descriptor_closed();
     }
     void release(HandleId id);
     bool kernel_pages_hold(const Inode& inode) const;
@@ -73,7 +73,7 @@ public:
     void stop();
 
 private:
-    void send_reopen(const InodePtr& inode, uint32_t flags, const StatusDone& done);
+    void send_reopen(const InodePtr& inode, OpenUse use, const StatusDone& done);
     void replace_removed(InodeId ino,
                          uint32_t flags,
                          const std::function<void(uint32_t more_flags)>& create_again,
@@ -86,8 +86,9 @@ private:
                     Done<Opened> done);
     void prepare(const HandlePtr& file, const Caller& caller, StatusDone done);
     void check_reader(const Handle& file, const Caller& caller, const StatusDone& done);
-    void close(const InodePtr& inode, bool may_linger);
-    bool may_cache(const Inode& inode) const;
+    CloseFacts close_facts(const Inode& inode) const;
+    void close(const InodePtr& inode, bool may_delay);
+    void release_at_leader(const InodePtr& inode);
     void close_behind_log(const InodePtr& inode);
     void linger(const InodePtr& inode);
     void run_lingering();

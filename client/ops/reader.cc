@@ -82,7 +82,7 @@ void Reader::read(const Caller& caller,
                   const HandlePtr& file,
                   DataRange range,
                   Done<ReadData> done) {
-    file->inode->opens.was_read = true;
+    file->inode->opens.data_read();
     leases_.note_read(*file->inode);
     attempt(std::make_shared<Read>(Read{caller, file, range, std::move(done)}));
 }
@@ -130,13 +130,11 @@ void Reader::read_leased(const ReadPtr& read, Done<ReadData> done) {
     if (held.small() && !held.inline_data_omitted)
         return done(slice_inline(held.inline_data, offset, size));
     if (!held.layout.knows(chunk_index(offset), chunk_index(offset + size - 1))) {
-        ++inode->opens.pending;
-        return need_layout(
-            read->caller, inode, {offset, size}, [this, read, inode, done](const Status& status) {
-                --inode->opens.pending;
-                if (!status.is_ok()) return done(status);
-                attempt(read);
-            });
+        const auto retry = [this, read, inode, done](const Status& status) {
+            if (!status.is_ok()) return done(status);
+            attempt(read);
+        };
+        return need_layout(read->caller, inode, {offset, size}, keep_open(inode, retry));
     }
     const uint64_t share = held.cache.fair_share(read->file);
     read->file->read_ahead.note_serial(inode->serial);
@@ -215,9 +213,7 @@ void Reader::read_unleased(const ReadPtr& read, Done<ReadData> done) {
     op.ino = inode->ino.value;
     op.first = chunk_index(offset);
     op.count = chunk_index(std::min(read->range.end(), kFileSizeLimit) - 1) - op.first + 1;
-    ++inode->opens.pending;
-    meta_.query(read->caller, op, [=, this](const MetaAnswer& answer) {
-        --inode->opens.pending;
+    const auto answered = [=, this](const MetaAnswer& answer) {
         if (!admit(*inode, done)) return;
         if (!answer.status.is_ok()) return done(answer.status);
         if (!answer.reply.attr) return done(Status(Errc::corrupt, "a layout without attributes"));
@@ -230,7 +226,8 @@ void Reader::read_unleased(const ReadPtr& read, Done<ReadData> done) {
         Layout layout;
         layout.adopt(answer.reply.grants);
         read_chunks(*read, size, nullptr, layout.chunks, done);
-    });
+    };
+    meta_.query(read->caller, op, keep_open(inode, answered));
 }
 
 // Requires: what `chunks` lacks in the range is a hole.

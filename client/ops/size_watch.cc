@@ -12,7 +12,7 @@ constexpr size_t kSizeQueriesMax = 32;
 
 // A raise could undo a local writer's truncation. Also, many writers would all poll each other.
 bool is_only_read(const Inode& inode) {
-    return inode.opens.handles > 0 && inode.opens.writers == 0 && !inode.lease.writes() &&
+    return inode.opens.handles() > 0 && inode.opens.writers() == 0 && !inode.lease.writes() &&
            !inode.is_lost();
 }
 

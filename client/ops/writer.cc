@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "client/base/layout.h"
+#include "client/inode/admission.h"
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
@@ -82,13 +83,11 @@ void Writer::write(const Caller& caller,
     const ChunkSpan span =
         job.at_end ? ChunkSpan{} : ChunkSpan::of_bytes(job.offset, job.data.size());
     if (leases_.may_write_now(*inode, span)) return accept(caller, file, job, std::move(done));
-    ++inode->opens.pending;
     const auto leased = [=, this](const Status& status) {
-        --inode->opens.pending;
         if (!status.is_ok()) return done(failure(caller, *file, job.way, status));
         if (caller.waits()) accept(caller, file, job, done);
     };
-    leases_.need_write(inode, leased, span);
+    leases_.need_write(inode, keep_open(inode, leased), span);
 }
 
 bool Writer::writes_through(const Handle& file, const WriteJob& job) const {
@@ -158,7 +157,7 @@ void Writer::accept(const Caller& caller,
     has_begun(caller.fate);
     inode->note_writer(job.way == Way::of_page ? 0 : caller.pid, file->owner);
     held.written_by(caller);
-    inode->opens.maybe_closed = false;
+    inode->opens.data_written();
     inode->write(
         offset,
         job.way == Way::of_page ? Pages::under_passing(*inode, offset, job.data) : job.data,
@@ -212,11 +211,12 @@ void Writer::close(const HandlePtr& file, StatusDone done) {
         if (!inode->unwritten.has_only_mark()) losses_.closed(*file);
         return done(losses_.check_handle(*file));
     }
-    const bool last =
-        inode->opens.handles == 1 && inode->opens.pending == 0 && !inode->lease.has_waiters();
+    const bool last = inode->opens.handles() == 1 && inode->opens.operations() == 0 &&
+                      !inode->lease.has_waiters();
     // First, so that the commit carries the release. A mapping outlives the descriptor, and a log
     // that is opened for each line will need the lease again.
-    if (last && !inode->has_pages_alone() && !inode->opens.reopened) leases_.return_lease(inode);
+    if (last && !inode->has_pages_alone() && !inode->opens.is_reopened_log())
+        leases_.return_lease(inode);
     flusher_.flush(inode, [this, file, done = std::move(done)](const Status& status) {
         acks_.after_log([=, this] { done(status.is_ok() ? losses_.check_handle(*file) : status); });
     });
