@@ -348,14 +348,14 @@ void CrashLedger::locks_changed(InodeId ino) {
 void CrashLedger::note_pages(InodeId ino) {
     const InodePtr inode = mount_.inodes_.find(ino);
     const bool may_map = inode && inode->opens.has_mappers();
-    if (!may_map || !inode->pages.has_stores) {
+    if (!may_map || !inode->pages.has_stores()) {
         if (const auto gone = stores_.extract(ino)) remove(gone.mapped());
     } else if (!stores_.contains(ino)) {
         stores_[ino] = add({Kind::stores, 0, {ino.value}});
     }
     const bool is_current = mount_.meta_.lease_valid() && !mount_.pages.any_stale();
     if (may_map && !is_current && pages_.contains(ino)) return;
-    if (!may_map || inode->pages.lease == KernelPages::Lease::none) {
+    if (!may_map || !inode->pages.is_covered()) {
         if (const auto gone = pages_.extract(ino)) remove(gone.mapped());
         return;
     }

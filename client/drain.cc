@@ -63,7 +63,7 @@ std::string Drain::step() {
 
 bool Drain::needs_request(InodeId ino) const {
     const InodePtr inode = mount_.inodes_.find(ino);
-    return inode && !Pages::are_gone(*inode);
+    return inode && !inode->pages.are_gone();
 }
 
 bool Drain::may_be_appending(InodeId ino) { return !mount_.appends.await_boundary(ino); }

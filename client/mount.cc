@@ -21,8 +21,9 @@ constexpr size_t kFilesSaid = 20;  // lines of the log when a stop gives up
 
 bool is_in_use(const Inodes::Table& active, InodeId ino) {
     const InodePtr inode = active.contains(ino) ? active.at(ino) : nullptr;
-    return inode && (inode->opens.handles() > 0 || inode->dirty() || inode->pages.asking ||
-                     inode->pages.lease == KernelPages::Lease::shared);
+    return inode &&
+           (inode->opens.handles() > 0 || inode->dirty() || inode->pages.is_lease_requested() ||
+            inode->pages.cover() == KernelPages::Cover::shared);
 }
 
 std::vector<uint64_t> open_or_dirty(const Inodes& inodes) {

@@ -181,7 +181,7 @@ void StateTransfer::restore_handles(const wire::SavedClientT& state) {
         file->inode = is_lost ? lost.at(file->ino) : inodes.obtain(file->ino);
         Inode& inode = *file->inode;
         if (is_lost) inode.lease.file_lost();
-        inode.pages.has_stores |= saved->has_stores;
+        if (saved->has_stores) inode.pages.stores_inherited();
         inode.opens.handle_opened(file->kind());
         if (saved->attr) inode.last_attr = to_attr(*saved->attr);
         // Its program may have synced it (A7).
@@ -225,7 +225,7 @@ void StateTransfer::reopen(const InodePtr& inode, Nanos alive_at) {
             const auto is_inherited = [&](const auto& entry) {
                 return entry.first <= last && entry.second->inode == inode;
             };
-            return inode->pages.has_stores || std::ranges::any_of(inodes.handles(), is_inherited);
+            return inode->pages.has_stores() || std::ranges::any_of(inodes.handles(), is_inherited);
         };
     // The ledger gives attributes only to a file with pages. The ctime also covers the others,
     // but a clock that is ahead hides a change from it.

@@ -430,9 +430,9 @@ void Flusher::record_error(Inode& inode, const Status& status) {
     }
     failed_until_ = loop_.now() + kMinute;
     last_failure_ = status.code();
-    ++inode.pages.failures;
-    inode.pages.last_failure = to_posix(status, "write-back").code();
-    inodes_.losses().lose_data(inode, inode.pages.last_failure);
+    const Errc error = to_posix(status, "write-back").code();
+    inode.pages.file_write_failed(error);
+    inodes_.losses().lose_data(inode, error);
     inode.unwritten.failed();
     // With the size and time of its source, a damaged copy would pass rsync's next check.
     if (inode.held) inode.held->gathered.mtime.reset();

@@ -11,12 +11,6 @@
 namespace lumeofs::client {
 namespace {
 
-// A busy writer's turn is a multiple of the time that it waited for the lease.
-constexpr int kTurnPerWait = 8;
-constexpr Nanos kTurnMax = 250 * kMillisecond;
-constexpr Nanos kWriterIdle = 2 * kMillisecond;
-constexpr int kQuietReads = 4;
-constexpr int kReadsAfterRefusal = 1'000;
 constexpr Nanos kSharedFor = kSecond;
 constexpr Nanos kSharedFlushAfter = 100 * kMillisecond;
 constexpr Nanos kSharedReturnAfter = 2 * kSecond;
@@ -57,19 +51,15 @@ bool Leases::may_write_now(const Inode& inode, ChunkSpan span) const {
 // --- taking it
 
 void Leases::note_write(Inode& inode, uint64_t bytes) {
-    inode.use.written_at = loop_.now();
-    inode.use.bytes_written += bytes;
+    inode.use.data_written(loop_.now(), bytes);
 }
 
 void Leases::note_unleased_read(const InodePtr& inode, uint64_t version) {
-    LeaseUse& use = inode->use;
-    if (std::exchange(use.version_read, version) != version)
-        use.quiet_reads = std::min(use.quiet_reads, 0);
-    use.quiet_reads = std::min(use.quiet_reads + 1, kQuietReads);
-    if (use.quiet_reads < kQuietReads || inode->lease.held() || inode->busy() ||
-        inode->opens.handles() == 0 || inode->opens.has_request() || inode->has_pages_alone())
+    inode->use.read_unleased(version);
+    if (!inode->use.has_stopped_changing() || inode->lease.held() || inode->busy() ||
+        inode->opens.handles() == 0 || inode->opens.has_request() || inode->has_exclusive_pages())
         return;
-    use.quiet_reads = 0;
+    inode->use.read_requested();
     inode->lease.request_sent();
     wire::AcquireLeaseT op;
     op.ino = inode->ino.value;
@@ -78,7 +68,7 @@ void Leases::note_unleased_read(const InodePtr& inode, uint64_t version) {
         op, [this, inode, times = inode->lease.returns()](const MetaAnswer& answer) {
             inode->lease.request_answered();
             if (!answer.status.is_ok() || answer.reply.lease == wire::LeaseMode::none) {
-                inode->use.quiet_reads = -kReadsAfterRefusal;
+                inode->use.read_refused();
             } else if (inode->lease.accepts_grant(answer.reply.grant_number, times)) {
                 inode->adopt_grant(answer.reply, true);
             }
@@ -87,8 +77,8 @@ void Leases::note_unleased_read(const InodePtr& inode, uint64_t version) {
 }
 
 void Leases::recheck_sharing(const InodePtr& inode) {
-    if (inode->lease.shared() && !inode->has_pages_alone() &&
-        loop_.now() - inode->use.granted_at > kSharedFor)
+    if (inode->lease.shared() && !inode->has_exclusive_pages() &&
+        loop_.now() - inode->use.granted_at() > kSharedFor)
         return_lease(inode);
 }
 
@@ -122,8 +112,7 @@ void Leases::need_alone(const InodePtr& inode, StatusDone refused, Alone run) {
             }
             inode->lease.exclusive_flushed();
             // Our own change must not look like another client's (Pages::check_unleased).
-            if (inode->held && inode->pages.unleased_version == inode->held->attr.data_version)
-                inode->pages.unleased_version.reset();
+            if (inode->held) inode->pages.version_leased(inode->held->attr.data_version);
             if (inode->held) return run(flushed, end);
             end();
             refused(Status(Errc::io, "the lease has ended"));
@@ -148,7 +137,7 @@ void Leases::advance(const InodePtr& at) {
                 inode->wake_readers();
                 break;
             case LeaseStep::begin_return:
-                inode->use.scattered = inode->use.bytes_written < WriteBuffer::kPieceBytes;
+                inode->use.span_exceeded();
                 inode->lease.return_began();
                 break;
             case LeaseStep::run_waiter: inode->lease.take_next_waiter()(ok_status()); break;
@@ -168,8 +157,9 @@ void Leases::acquire(const InodePtr& inode) {
     op.ino = inode->ino.value;
     op.mode = wire::LeaseMode::write;
     op.transient = true;
-    const bool needs_all = inode->held || inode->lease.forgotten() || inode->has_pages_alone() ||
-                           !inode->lease.has_waiters() || inode->use.scattered;
+    const bool needs_all = inode->held || inode->lease.forgotten() ||
+                           inode->has_exclusive_pages() || !inode->lease.has_waiters() ||
+                           inode->use.is_scattered();
     if (!needs_all) inode->lease.waiters().front().span.put(&op);
     meta_.session_request(op,
                           [this, inode, times = inode->lease.returns()](const MetaAnswer& answer) {
@@ -198,7 +188,7 @@ void Leases::on_acquired(const InodePtr& inode, uint64_t returns_then, const Met
     const Nanos now = loop_.now();
     const Nanos waited =
         inode->lease.has_waiters() ? now - inode->lease.waiters().front().since : 0;
-    inode->use = {.granted_at = now, .turn_until = now + std::min(kTurnPerWait * waited, kTurnMax)};
+    inode->use.write_granted(now, waited);
     inode->adopt_grant(answer.reply, !answer.reply.sole_opener);
     flusher_.pump(inode);
 }
@@ -214,7 +204,7 @@ void Leases::take(const InodePtr& inode, uint64_t returns_then, const wire::Meta
         return;
     }
     ++inode->serial;
-    inode->use.granted_at = loop_.now();
+    inode->use.granted_with_open(loop_.now());
     inode->adopt_grant(reply, false);
 }
 
@@ -237,10 +227,10 @@ void Leases::tick() {
     }
     for (const InodePtr& inode : shared) {
         if (inode->busy() || inode->unwritten.is_awaited()) continue;
-        const Nanos idle = loop_.now() - std::max(inode->use.written_at, inode->use.granted_at);
+        const Nanos idle = loop_.now() - std::max(inode->use.written_at(), inode->use.granted_at());
         if (inode->dirty()) {
             if (idle > kSharedFlushAfter) flusher_.flush(inode, [](const Status&) {});
-        } else if (idle > kSharedReturnAfter && !inode->has_pages_alone()) {
+        } else if (idle > kSharedReturnAfter && !inode->has_exclusive_pages()) {
             return_lease(inode);
         }
     }
@@ -253,9 +243,7 @@ void Leases::tick() {
 void Leases::after_turn(const wire::RecallT& recall, const Task& obey) {
     const InodePtr inode = inodes_.find(InodeId{recall.ino});
     if (!inode || recall.kind != wire::RecallKind::revoke) return obey();
-    const LeaseUse& use = inode->use;
-    const Nanos pause = std::max(kWriterIdle, (use.written_at - use.granted_at) / 2);
-    const Nanos until = std::min(use.turn_until, use.written_at + pause);
+    const Nanos until = inode->use.turn_end();
     const bool buffers = inode->lease.may_write() && inode->dirty() &&
                          !inode->unwritten.is_awaited() &&
                          inode->unwritten.buffer().bytes() < WriteBuffer::kPieceBytes;
@@ -346,8 +334,7 @@ void Leases::say_obeying() {
     for (const auto& [ino, inode] : inodes_.all()) {
         // The replay may be waiting for the same request that waits for this file.
         if (names_.log().replaying() && names_.log().position_of(ino) != 0) continue;
-        const bool sweeps = inode->pages.phase != KernelPages::Phase::open;
-        if (inode->lease.is_recalled() || sweeps) op.inodes.push_back(ino.value);
+        if (inode->lease.is_recalled() || inode->pages.has_sweep()) op.inodes.push_back(ino.value);
     }
     if (op.inodes.empty()) return;
     std::map<InodeId, uint64_t> unreachable = chunks_.unreachable();

@@ -55,7 +55,7 @@ public:
     // begins until it calls `end`. `refused`: there is no lease, or it has ended by then.
     using Alone = std::function<void(const Status& flushed, const Task& end)>;
     void need_alone(const InodePtr& inode, StatusDone refused, Alone run);
-    void note_read(Inode& inode) { inode.use.read_at = loop_.now(); }
+    void note_read(Inode& inode) { inode.use.data_read(loop_.now()); }
     void note_write(Inode& inode, uint64_t bytes);
     // After a read without a lease. Requests one once the file has stopped changing.
     void note_unleased_read(const InodePtr& inode, uint64_t version);

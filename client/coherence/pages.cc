@@ -11,8 +11,7 @@
 namespace lumeofs::client {
 namespace {
 
-using Under = KernelPages::Lease;
-using Phase = KernelPages::Phase;
+using Cover = KernelPages::Cover;
 
 constexpr Nanos kPagesKept = 2 * kMillisecond;
 constexpr Nanos kLastUse = kMillisecond / 2;  // from the answer to a read until its pages go
@@ -22,36 +21,17 @@ constexpr Nanos kIdleLeaseKept = 10 * kSecond;
 constexpr uint64_t kIdlePagesMax = uint64_t{4} << 20;
 constexpr Nanos kReadPatience = kSecond;
 constexpr Nanos kOwnLockPatience = 50 * kMillisecond;
-constexpr size_t kRefillsNoted = 4'096;  // no write is overtaken by more reads
 
-void serve_held(KernelPages& pages, const Status& status = {}) {
-    for (const KernelPages::Request& one : std::exchange(pages.held, {})) one.go(status);
+void serve_queued(KernelPages& pages, const Status& status = {}) {
+    for (const KernelPages::Request& one : pages.take_queued()) one.go(status);
 }
 
-std::vector<DataRange> all_but_held(const KernelPages& pages) {
+std::vector<DataRange> all_but_queued(const KernelPages& pages) {
     std::vector<DataRange> held;
-    for (const KernelPages::Request& one : pages.held) {
+    for (const KernelPages::Request& one : pages.queued()) {
         if (one.locked.length > 0 && is_waited_for(one.fate)) held.push_back(one.locked);
     }
     return all_but(std::move(held), {0, kFileSizeLimit});
-}
-
-std::vector<DataRange> take_refilled(KernelPages& pages, DataRange within, int32_t writer) {
-    std::vector<DataRange> found;
-    for (const auto& [one, reader] : std::exchange(pages.refilled, {})) {
-        const uint64_t from = std::max(one.offset, within.offset),
-                       to = std::min(one.end(), within.end());
-        if (from < to && (reader != writer || is_unidentified(reader)))
-            found.push_back({from, to - from});
-    }
-    return found;
-}
-
-// A change of our own that commits later would look like a conflict.
-bool may_read_unleased(const Inode& inode) {
-    return inode.opens.has_mappers() && !inode.pages.has_stores && !inode.unsaved() &&
-           !inode.lease.writes() &&
-           !std::ranges::all_of(inode.pages.held, &KernelPages::Request::is_write);
 }
 
 // Runs `done` when the result is called for the `count`th time.
@@ -63,10 +43,11 @@ Task after_calls(size_t count, const Task& done) {
 
 // Runs `done` once no write-back is unanswered, and `make_room` before each wait.
 void await_write_backs(const InodePtr& inode, const Task& make_room, const Task& done) {
-    auto& unanswered = inode->pages.write_backs;
+    const auto& unanswered = inode->pages.write_backs();
     if (!unanswered.empty()) make_room();
     if (unanswered.empty()) return done();
-    unanswered.begin()->second.push_back([=] { await_write_backs(inode, make_room, done); });
+    inode->pages.write_back_awaited(unanswered.begin()->first,
+                                    [=] { await_write_backs(inode, make_room, done); });
 }
 
 }  // namespace
@@ -80,25 +61,22 @@ void Pages::read(const InodePtr& inode,
                  const Done<ReadData>& done) {
     const auto go = [=, this](const Status& status) {
         if (!status.is_ok()) return done(status);
-        inode->pages.valid_end = std::max(inode->pages.valid_end, range.end());
-        auto& refilled = inode->pages.refilled;
-        if (refilled.size() == 2 * kRefillsNoted)
-            refilled.erase(refilled.begin(), refilled.begin() + kRefillsNoted);
-        if (inode->opens.has_mappers()) refilled.push_back({range, caller.pid});
+        if (inode->opens.has_mappers()) inode->pages.refilled(range, caller.pid);
         const uint64_t number = ++last_number_;
-        inode->pages.reading[number] = [=, this] { read(inode, range, caller, fetch, done); };
+        inode->pages.read_began(
+            number, range, [=, this] { read(inode, range, caller, fetch, done); });
         fetch([=](Result<ReadData> data) {
-            if (inode->pages.reading.erase(number) > 0) done(std::move(data));
+            if (inode->pages.read_ended(number)) done(std::move(data));
         });
     };
-    inode->pages.held.push_back({range, go, caller.fate});
+    inode->pages.request_queued({range, go, caller.fate});
     advance(inode);
 }
 
 // A plain write is never held for a sweep: its last page may be locked, or not.
 void Pages::begin_write(const InodePtr& inode, StatusDone go) {
-    if (inode->pages.lease != Under::none) return go(Status());
-    inode->pages.held.push_back({{}, std::move(go), {}, true});
+    if (inode->pages.is_covered()) return go(Status());
+    inode->pages.request_queued({{}, std::move(go), {}, true});
     advance(inode);
 }
 
@@ -116,13 +94,14 @@ void Pages::begin_append(const InodePtr& inode,
                          const FatePtr& fate,
                          StatusDone go) {
     KernelPages& pages = inode->pages;
-    if (!pages.revoked) return begin_write(inode, std::move(go));
+    if (!pages.is_revoked()) return begin_write(inode, std::move(go));
     const auto served = [inode, go = std::move(go)](const Status& status) {
-        inode->pages.revoked = false;
+        inode->pages.append_served();
         go(status);
     };
     const DataRange last = last_partial_page(assumed);
-    pages.held.push_back({last.offset >= pages.valid_end ? last : DataRange{}, served, fate, true});
+    pages.request_queued(
+        {last.offset >= pages.valid_end() ? last : DataRange{}, served, fate, true});
 }
 
 Done<uint64_t> Pages::appended(
@@ -131,15 +110,15 @@ Done<uint64_t> Pages::appended(
     return [=, this](const Result<uint64_t>& written) {
         const Task answer = once([=] {
             if (!admit(*inode, done)) return;
-            inode->pages.displaced_end = offset + assumed.length;
+            inode->kernel_size.append_displaced(offset + assumed.length);
             done(written);
         });
         if (way != Way::through_pages) return answer();
         const uint64_t from = page_start(std::min(offset, assumed.offset));
         const uint64_t last = last_partial_page(assumed).offset;
         const Task drop_rest = once([=, this] {
-            if (inode->pages.valid_end <= last) return answer();
-            inode->pages.valid_end = last;
+            if (inode->pages.valid_end() <= last) return answer();
+            inode->pages.pages_dropped(last);
             loop_.after(kOwnLockPatience, answer);
             drop_(inode->ino, {{last, kFileSizeLimit - last}}, answer);
         });
@@ -155,25 +134,21 @@ Done<uint64_t> Pages::appended(
 
 // Whole pages of it stay in the kernel, and a sweep may have passed them.
 void Pages::end_write(Inode& inode, DataRange range) {
-    if (range.length >= page_bytes_)
-        inode.pages.valid_end = std::max(inode.pages.valid_end, page_start(range.end()));
-    const bool kept = inode.has_pages_alone() && inode.pages.phase != Phase::sweeping;
+    if (range.length >= page_bytes_) inode.pages.pages_filled(page_start(range.end()));
+    const bool kept = inode.has_exclusive_pages() && !inode.pages.is_invalidating();
     if (!kept && range.length >= kBlockSize) forget_(inode.ino, {range}, [] {});
 }
 
-Done<uint64_t> Pages::pass(const InodePtr& inode,
-                           Way way,
-                           KernelPages::Passing write,
-                           DataRange old,
-                           Done<uint64_t> done) {
+Done<uint64_t> Pages::pass(
+    const InodePtr& inode, Way way, KernelPages::Bypass write, DataRange old, Done<uint64_t> done) {
     const std::vector<DataRange> stale =
-        way == Way::past_pages ? std::vector{old} : take_refilled(inode->pages, old, write.pid);
-    if (inode->pages.lease == Under::none || stale.empty()) return done;
+        way == Way::past_pages ? std::vector{old} : inode->pages.take_refilled(old, write.pid);
+    if (!inode->pages.is_covered() || stale.empty()) return done;
     const uint64_t number = ++last_number_;
-    inode->pages.passing[number] = std::move(write);
+    inode->pages.bypass_began(number, std::move(write));
     return [=, this](const Result<uint64_t>& written) {
         const Task answer = once([=] {
-            inode->pages.passing.erase(number);
+            inode->pages.bypass_ended(number);
             if (!admit(*inode, done)) return;
             done(written);
         });
@@ -195,7 +170,7 @@ StatusDone Pages::pass_hole(const InodePtr& inode, DataRange hole, StatusDone do
 }
 
 Buffer Pages::under_passing(const Inode& inode, uint64_t offset, Buffer page) {
-    for (const auto& [number, one] : inode.pages.passing) {
+    for (const auto& [number, one] : inode.pages.bypasses()) {
         const uint64_t from = std::max(offset, one.offset);
         const uint64_t to =
             std::min(offset + page.size(), one.offset + one.data.size() + one.zeros);
@@ -214,13 +189,13 @@ Buffer Pages::under_passing(const Inode& inode, uint64_t offset, Buffer page) {
 
 void Pages::opened(const InodePtr& inode, bool still_right, const std::function<void(bool)>& go) {
     if (!forget_) return go(still_right);
-    if (inode->pages.lease != Under::none) {
+    if (inode->pages.is_covered()) {
         if (!inode->opens.has_mappers() || inode->may_store()) return go(still_right);
         return take_back(inode, [go] { go(false); });
     }
     const bool keeps = still_right && is_alone(*inode);
-    if (keeps) inode->pages.valid_end = kFileSizeLimit;
-    if (keeps) granted(inode, Under::alone, {});
+    if (keeps) inode->pages.pages_filled(kFileSizeLimit);
+    if (keeps) granted(inode, Cover::exclusive, {});
     go(keeps);
 }
 
@@ -230,88 +205,97 @@ bool Pages::is_alone(const Inode& inode) const {
            (!inode.opens.has_mappers() || inode.lease.writes());
 }
 
+PageFacts Pages::facts_of(const Inode& inode) const {
+    PageFacts facts = inode.page_facts();
+    facts.lease_suffices = is_alone(inode);
+    facts.are_reads_paused = holds_reads_;
+    facts.is_cluster_stopped = meta_.cluster_stop() != 0;
+    return facts;
+}
+
 void Pages::advance(const InodePtr& inode) {
-    KernelPages& pages = inode->pages;
-    if (pages.held.empty() || pages.phase > Phase::due) return;
-    const bool has_write = std::ranges::any_of(pages.held, &KernelPages::Request::is_write);
-    if (has_write && pages.revoked) return;
-    if (pages.lease != Under::none || inode->is_lost()) return serve_held(pages);
-    if (holds_reads_ && !has_write) return;
-    if (is_alone(*inode)) return granted(inode, Under::alone, {});
-    if (meta_.cluster_stop() != 0 && may_read_unleased(*inode)) return serve_unleased(inode);
-    if (std::exchange(pages.asking, true)) return;
-    if (!inode->opens.has_mappers()) return ask_shared(inode);
+    switch (inode->pages.next_step(facts_of(*inode))) {
+        case PageStep::wait: return;
+        case PageStep::serve: return serve_queued(inode->pages);
+        case PageStep::use_file_lease: return granted(inode, Cover::exclusive, {});
+        case PageStep::serve_unleased: return serve_unleased(inode);
+        case PageStep::request_shared: return ask_shared(inode);
+        case PageStep::request_write: return ask_write(inode);
+    }
+}
+
+void Pages::ask_write(const InodePtr& inode) {
+    inode->pages.lease_requested();
     leases_.need_write(inode, [this, inode](const Status& status) {
-        inode->pages.asking = false;
-        if (status.code() == Errc::rofs && may_read_unleased(*inode)) return serve_unleased(inode);
-        granted(inode, Under::alone, status);
+        inode->pages.lease_answered();
+        if (status.code() == Errc::rofs && inode->pages.may_serve_unleased(inode->page_facts()))
+            return serve_unleased(inode);
+        granted(inode, Cover::exclusive, status);
     });
 }
 
 void Pages::ask_shared(const InodePtr& inode) {
+    inode->pages.lease_requested();
     wire::SharePagesT op;
     op.ino = inode->ino.value;
     meta_.session_request(op, [this, inode, ends = read_lease_ends_](const MetaAnswer& answer) {
-        inode->pages.asking = false;
+        inode->pages.lease_answered();
         const bool is_void =
-            answer.status.is_ok() && answer.reply.grant_number <= inode->pages.void_grants;  // [27]
+            answer.status.is_ok() && !inode->pages.accepts_grant(answer.reply.grant_number);
         if (is_void || ends != read_lease_ends_ || inode->opens.has_mappers())
             return advance(inode);
-        granted(inode, Under::shared, answer.status);
+        granted(inode, Cover::shared, answer.status);
     });
 }
 
 void Pages::serve_unleased(const InodePtr& inode) {
-    if (std::exchange(inode->pages.asks_version, true)) return;
+    if (!inode->pages.version_requested()) return;
     wire::GetAttrT op;
     op.ino = inode->ino.value;
     meta_.query({}, op, [this, inode](const MetaAnswer& answer) {
         KernelPages& pages = inode->pages;
-        pages.asks_version = false;
-        if (pages.lease != Under::none || pages.phase != Phase::open || !may_read_unleased(*inode))
+        pages.version_answered();
+        if (pages.is_covered() || pages.has_sweep() ||
+            !pages.may_serve_unleased(inode->page_facts()))
             return advance(inode);
         const Result<Attr> attr = attr_of(answer);
-        if (!attr) return serve_held(pages, attr.status());
-        pages.unleased_version = attr->data_version;
-        granted(inode, Under::alone, {});
+        if (!attr) return serve_queued(pages, attr.status());
+        pages.served_unleased(attr->data_version);
+        granted(inode, Cover::exclusive, {});
         take_back(inode);
     });
 }
 
 Status Pages::check_unleased(const InodePtr& inode, Way way) {
-    std::optional<uint64_t>& version = inode->pages.unleased_version;
-    if (version == inode->held->attr.data_version) version.reset();
-    if (!version || way != Way::of_page) return {};
+    inode->pages.version_leased(inode->held->attr.data_version);
+    if (!inode->pages.unleased_version() || way != Way::of_page) return {};
     loop_.post(unless_lost(inode, [this, inode] { abandon(inode); }));
     return {Errc::io, "another client has changed the file since this page was read"};
 }
 
 bool Pages::may_have_stores(const Inode& inode) {
-    return inode.pages.unleased_version ? !inode.pages.write_backs.empty()
-                                        : inode.pending_stores_end() > 0;
+    return inode.pages.unleased_version() ? !inode.pages.write_backs().empty()
+                                          : inode.pending_stores_end() > 0;
 }
 
-void Pages::granted(const InodePtr& inode, Under lease, const Status& status) {
-    KernelPages& pages = inode->pages;
-    if (pages.lease != Under::none) return;
-    if (status.is_ok()) pages.lease = lease;
-    pages.since = loop_.now();
-    serve_held(pages, status);
+void Pages::granted(const InodePtr& inode, Cover cover, const Status& status) {
+    if (inode->pages.lease_decided(status.is_ok() ? cover : Cover::none, loop_.now()))
+        serve_queued(inode->pages, status);
 }
 
 uint64_t Pages::size_to_raise(const Attr& attr) {
     const InodePtr inode = inodes_.find(attr.ino);
     if (!inode || inode->opens.handles() == 0) return 0;
-    const uint64_t displaced_end = inode->pages.displaced_end;
+    const uint64_t displaced_end = inode->kernel_size.displaced_end();
     if (displaced_end == 0 && inode->held && !inode->lease.shared()) return 0;
-    const std::optional<Attr> before = std::exchange(inode->pages.told, attr);
+    const std::optional<Attr> before = inode->kernel_size.attributes_sent(attr);
     const bool is_told = before && before->version == attr.version && before->size == attr.size;
     if (displaced_end == 0 && is_told) return 0;
     // A raise makes it drop `attr`: it would keep old rights, and pages whose lease is gone.
     const auto rights = [](const Attr& one) { return std::tuple(one.mode, one.uid, one.gid); };
     if (rights(before.value_or(inode->last_attr)) != rights(attr) || stale_.contains(inode.get()))
         return 0;
-    if (inode->held || attr.size >= displaced_end) inode->pages.displaced_end = 0;
+    if (inode->held || attr.size >= displaced_end) inode->kernel_size.displacement_reported();
     // Our other writes tell of their ends when they are answered.
     return inode->held ? std::min(attr.size, std::max(inode->held->attr.size, displaced_end))
                        : attr.size;
@@ -324,18 +308,19 @@ void Pages::on_recall(const wire::RecallT& recall, const Task& overtaken) {
     if (!inode) return leases_.on_recall(recall);
     KernelPages& pages = inode->pages;
     const bool drop = recall.kind == wire::RecallKind::drop;
-    if (drop) pages.void_grants = std::max(pages.void_grants, recall.last_grant);
-    const bool in_the_way = (drop && pages.lease == Under::shared) ||
-                            (recall.kind == wire::RecallKind::revoke && inode->has_pages_alone()) ||
-                            (recall.kind == wire::RecallKind::flush && inode->may_store());
+    if (drop) pages.shared_recalled(recall.last_grant);
+    const bool in_the_way =
+        (drop && pages.cover() == Cover::shared) ||
+        (recall.kind == wire::RecallKind::revoke && inode->has_exclusive_pages()) ||
+        (recall.kind == wire::RecallKind::flush && inode->may_store());
     // The sweep of unleased pages may be waiting for the lease that another session asks for.
-    const bool is_unleased = pages.unleased_version && !inode->lease.writes();
+    const bool is_unleased = pages.unleased_version() && !inode->lease.writes();
     if (!in_the_way || is_unleased || planted_bug("client.pages_stay"))
         return leases_.on_recall(recall);
     const bool revokes = recall.kind == wire::RecallKind::revoke;
-    pages.revoked |= revokes;
+    if (revokes) pages.lease_revoked();
     const auto pass_on = [=, this] {
-        if (revokes && !inode->pages.revoked) return overtaken();
+        if (revokes && !inode->pages.is_revoked()) return overtaken();
         leases_.on_recall(recall);
     };
     take_back(inode, unless_lost(inode, pass_on));
@@ -344,9 +329,10 @@ void Pages::on_recall(const wire::RecallT& recall, const Task& overtaken) {
 void Pages::collect_stores(InodeId ino, const Task& done) {
     const InodePtr inode = inodes_.find(ino);
     if (!inode || inode->pending_stores_end() == 0) return done();
-    if (inode->has_pages_alone()) return take_back(inode, done);
-    const Task answered = after_calls(inode->pages.write_backs.size() + 1, done);
-    for (auto& [number, waiters] : inode->pages.write_backs) waiters.push_back(answered);
+    if (inode->has_exclusive_pages()) return take_back(inode, done);
+    const Task answered = after_calls(inode->pages.write_backs().size() + 1, done);
+    for (const auto& [number, waiters] : inode->pages.write_backs())
+        inode->pages.write_back_awaited(number, answered);
     answered();
 }
 
@@ -362,12 +348,11 @@ void Pages::collect_all_stores(const Task& done) {
 
 Done<uint64_t> Pages::track_write_back(const InodePtr& inode, Done<uint64_t> done) {
     const uint64_t number = ++last_number_;
-    inode->pages.has_stores = true;
-    inode->pages.write_backs.try_emplace(number);
+    inode->pages.write_back_began(number);
     return [inode, number, done = std::move(done)](const Result<uint64_t>& written) {
-        const auto entry = inode->pages.write_backs.extract(number);
+        const std::vector<Task> waiters = inode->pages.write_back_ended(number);
         done(written);
-        for (const Task& waiter : entry.mapped()) waiter();
+        for (const Task& waiter : waiters) waiter();
     };
 }
 
@@ -390,19 +375,19 @@ void Pages::write_back(const InodePtr& inode, const Task& done) {
     if (!inode->lease.shared()) return done();
     const Task flush = [=, this] { flusher_.flush(inode, [done](const Status&) { done(); }); };
     // Also while the lease is being taken again, which may end in a conflict.
-    inode->has_pages_alone() && inode->opens.has_mappers() ? take_back(inode, flush) : flush();
+    inode->has_exclusive_pages() && inode->opens.has_mappers() ? take_back(inode, flush) : flush();
 }
 
 void Pages::on_read_leases_gone() {
     ++read_lease_ends_;
     for (const auto& [ino, inode] : inodes_.all()) {
-        if (inode->pages.lease == Under::shared) drop_stale(inode);
+        if (inode->pages.cover() == Cover::shared) drop_stale(inode);
     }
     tick();
 }
 
 void Pages::on_lease_gone(const InodePtr& inode) {
-    if (inode && inode->has_pages_alone() && inode->opens.has_mappers()) drop_stale(inode);
+    if (inode && inode->has_exclusive_pages() && inode->opens.has_mappers()) drop_stale(inode);
 }
 
 void Pages::abandon(const InodePtr& inode) {
@@ -411,20 +396,21 @@ void Pages::abandon(const InodePtr& inode) {
 }
 
 void Pages::end_batch(const InodePtr& inode) {
-    if (!std::exchange(inode->page_batch.needs_sweep, false)) return;
+    if (!inode->page_batch.pages_complete()) return;
     flusher_.account(inode);
     flusher_.pump(inode);
 }
 
 void Pages::tick() {
     for (const auto& [ino, inode] : inodes_.all()) {
-        if (inode->has_pages_alone() && !inode->lease.held() && !inode->pages.unleased_version)
+        if (inode->has_exclusive_pages() && !inode->lease.held() &&
+            !inode->pages.unleased_version())
             drop_stale(inode);
     }
     if (meta_.cluster_stop() == 0) return;
     // Reads that came before the news of the stop are waiting for the write lease.
     for (const auto& [ino, inode] : Inodes::Table(inodes_.all())) {
-        if (inode->pages.asking && !inode->pages.held.empty()) advance(inode);
+        if (inode->pages.is_lease_requested() && !inode->pages.queued().empty()) advance(inode);
     }
 }
 
@@ -435,17 +421,16 @@ void Pages::return_idle_leases() {
             inode->opens.handles() == 0 || inode->opens.operations() > 0 ||
             inode->held->attr.nlink == 0)
             continue;
-        const bool is_cached = inode->has_pages_alone() && inode->opens.was_read() &&
+        const bool is_cached = inode->has_exclusive_pages() && inode->opens.was_read() &&
                                inode->held->size > kIdlePagesMax;
-        const Nanos used =
-            std::max({inode->use.written_at, inode->use.read_at, inode->use.granted_at});
-        if (!is_cached && loop_.now() - used > kIdleLeaseKept) idle.push_back(inode);
+        if (!is_cached && loop_.now() - inode->use.used_at() > kIdleLeaseKept)
+            idle.push_back(inode);
     }
     for (const InodePtr& inode : idle) {
-        const Task give_back = [this, inode, written_at = inode->use.written_at] {
-            if (inode->use.written_at == written_at) leases_.return_lease(inode);  // N14
+        const Task give_back = [this, inode, written_at = inode->use.written_at()] {
+            if (inode->use.written_at() == written_at) leases_.return_lease(inode);  // N14
         };
-        inode->has_pages_alone() ? take_back(inode, give_back) : give_back();
+        inode->has_exclusive_pages() ? take_back(inode, give_back) : give_back();
     }
 }
 
@@ -463,67 +448,55 @@ void Pages::hold_reads(bool holds) {
     for (const auto& [ino, inode] : Inodes::Table(inodes_.all())) advance(inode);
 }
 
-bool Pages::are_gone(const Inode& inode) {
-    const KernelPages& pages = inode.pages;
-    return pages.lease == Under::none && pages.phase == Phase::open && !pages.asking;
-}
-
 bool Pages::give_up(const InodePtr& inode) {
-    if (inode->pages.lease != Under::none) take_back(inode);
-    return are_gone(*inode);
+    if (inode->pages.is_covered()) take_back(inode);
+    return inode->pages.are_gone();
 }
 
 void Pages::drop_inherited(const InodePtr& inode) {
     if (!forget_) return;
-    inode->pages.valid_end = kFileSizeLimit;
-    inode->pages.lease = inode->opens.has_mappers() ? Under::alone : Under::shared;
+    inode->pages.pages_inherited(inode->opens.has_mappers() ? Cover::exclusive : Cover::shared);
     drop_stale(inode);
 }
 
 void Pages::take_back(const InodePtr& inode, Task gone) {
     KernelPages& pages = inode->pages;
-    if (gone) pages.gone.push_back(std::move(gone));
-    if (pages.phase != Phase::open) return;
-    pages.phase = Phase::due;
+    if (gone) pages.sweep_awaited(std::move(gone));
+    if (!pages.sweep_requested()) return;
     inode->opens.operation_began();
-    const Nanos kept = std::max<Nanos>(0, pages.since + kPagesKept - loop_.now());
+    const Nanos kept = std::max<Nanos>(0, pages.since() + kPagesKept - loop_.now());
     loop_.after(kept, [this, inode] {
-        inode->pages.since = loop_.now();
+        inode->pages.sweep_began(loop_.now());
         close(inode, kSweepPatience);
     });
 }
 
 void Pages::close(const InodePtr& inode, Nanos patience) {
     KernelPages& pages = inode->pages;
-    pages.phase = Phase::closing;
     // A read may wait long for its chunkds. The sweep does not: the read begins anew, and is held.
-    const Nanos waited = loop_.now() - pages.since;
+    const Nanos waited = loop_.now() - pages.since();
     if (waited > kReadPatience) {
-        for (const auto& [number, again] : std::exchange(pages.reading, {})) again();
+        for (const auto& [number, again] : pages.take_reads()) again();
     }
-    if (pages.reading.empty())
+    if (!pages.has_reads())
         return loop_.at(loop_.now() + kLastUse, [=, this] { sweep(inode, patience); });
     loop_.after(std::clamp(waited / 8, kLastUse, kSweepPatience),
                 [=, this] { close(inode, patience); });
 }
 
 void Pages::sweep(const InodePtr& inode, Nanos patience) {
-    inode->pages.phase = Phase::sweeping;
-    inode->pages.refilled.clear();
+    inode->pages.invalidation_sent();
     const auto state = std::make_shared<Sweep>();
     watch(inode, state, patience);
     const Task swept = [=, this] {
         loop_.cancel(state->timer);
-        if (state->spoiled) return close(inode, std::min(2 * patience, kReadPatience));
-        inode->pages.lease = Under::none;
-        inode->pages.phase = Phase::open;
-        inode->pages.passing.clear();
-        inode->pages.refilled.clear();
-        inode->pages.valid_end = 0;
-        inode->pages.unleased_version.reset();
-        for (const Task& gone : std::exchange(inode->pages.gone, {})) gone();
+        if (state->spoiled) {
+            inode->pages.sweep_repeated();
+            return close(inode, std::min(2 * patience, kReadPatience));
+        }
+        for (const Task& gone : inode->pages.sweep_ended()) gone();
         end_batch(inode);
-        inode->pages.revoked = false;
+        inode->pages.sweep_waiters_ran();
         if (stale_.erase(inode.get()) > 0 && stale_.empty()) {
             for (const Task& go : std::exchange(wait_for_fresh_, {})) go();
         }
@@ -533,7 +506,7 @@ void Pages::sweep(const InodePtr& inode, Nanos patience) {
     };
     // Older kernels, 6.1 among them, drop a page without waiting for its write-back. That may be
     // waiting for the buffer which the batch holds.
-    forget_(inode->ino, all_but_held(inode->pages), [=, this] {
+    forget_(inode->ino, all_but_queued(inode->pages), [=, this] {
         await_write_backs(
             inode, [=, this] { end_batch(inode); }, swept);
     });
@@ -542,9 +515,9 @@ void Pages::sweep(const InodePtr& inode, Nanos patience) {
 void Pages::watch(const InodePtr& inode, const std::shared_ptr<Sweep>& state, Nanos patience) {
     state->timer = loop_.after(patience, [=, this] {
         if (planted_bug("client.sweep_holds_reads")) return;
-        state->spoiled |= !inode->pages.held.empty();
+        state->spoiled |= !inode->pages.queued().empty();
         watch(inode, state, patience);
-        serve_held(inode->pages);
+        serve_queued(inode->pages);
     });
 }
 

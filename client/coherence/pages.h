@@ -13,11 +13,9 @@
 // at once. A store into one waits or fails as a write does, and is a conflict if the file has
 // changed by then.
 //
-// Taking them back is a *sweep*, which writes dirty pages back and waits for locked ones:
-//   open      requests for pages are served, when there is a lease
-//   due       the same for a moment, or a page is gone before its store [59 one page, two hosts]
-//   closing   reads are held; those under way end
-//   sweeping  all but the pages of held reads, which are locked and empty
+// Taking them back is a *sweep*, which writes dirty pages back and waits for locked ones. It spares
+// the pages of queued reads, which are locked and empty. It begins after a moment, or a page could
+// be gone before its store [59 one page, two hosts]. inode/kernel_pages.h has its phases.
 //
 // A read that comes during a sweep may stop it [57 the recall waits for a read]. If the sweep does
 // not end soon the reads are served, and it is repeated.
@@ -74,7 +72,7 @@ public:
     // A program's write is taken in. Its answer goes through the result, and so after `old` pages.
     Done<uint64_t> pass(const InodePtr& inode,
                         Way way,
-                        KernelPages::Passing write,
+                        KernelPages::Bypass write,
                         DataRange old,
                         Done<uint64_t> done);
     // The same for a range that fallocate has zeroed.
@@ -124,8 +122,7 @@ public:
     void return_idle_leases();
 
     // --- for a successor process (client/drain.h)
-    void hold_reads(bool holds);  // those that would need a new lease
-    static bool are_gone(const Inode& inode);
+    void hold_reads(bool holds);          // those that would need a new lease
     bool give_up(const InodePtr& inode);  // true once they are gone
     // The kernel may have pages from a crashed client.
     void drop_inherited(const InodePtr& inode);
@@ -140,10 +137,12 @@ private:
     uint64_t page_start(uint64_t offset) const { return offset - offset % page_bytes_; }
     DataRange last_partial_page(DataRange write) const;
     bool is_alone(const Inode& inode) const;
+    PageFacts facts_of(const Inode& inode) const;
     void advance(const InodePtr& inode);
+    void ask_write(const InodePtr& inode);
     void ask_shared(const InodePtr& inode);
     void serve_unleased(const InodePtr& inode);
-    void granted(const InodePtr& inode, KernelPages::Lease lease, const Status& status);
+    void granted(const InodePtr& inode, KernelPages::Cover cover, const Status& status);
     void take_back(const InodePtr& inode, Task gone = {});
     void end_batch(const InodePtr& inode);
     void drop_stale(const InodePtr& inode);

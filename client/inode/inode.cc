@@ -13,7 +13,7 @@ namespace lumeofs::client {
 WriteBackFacts Inode::write_back_facts() const {
     using State = WriteBackFacts::Lease;
     WriteBackFacts facts;
-    facts.is_halted = is_lost() || lease.releasing() || page_batch.failed;
+    facts.is_halted = is_lost() || lease.releasing() || page_batch.has_failed();
     facts.lease = lease.forgotten()   ? State::forgotten
                   : !lease.writes()   ? State::none
                   : lease.returning() ? State::returning
@@ -39,6 +39,12 @@ CloseFacts Inode::close_facts() const {
             .is_dirty = dirty(),
             .ends_with_commit = held && held->ends_with_commit(),
             .is_busy = busy() || lease.has_waiters()};
+}
+
+PageFacts Inode::page_facts() const {
+    return {.is_lost = is_lost(),
+            .has_mappers = opens.has_mappers(),
+            .is_writing = unsaved() || lease.writes()};
 }
 
 void Inode::note_writer(int32_t pid, const std::optional<CopyOwner>& user) {
@@ -79,7 +85,7 @@ void Inode::end_lease() {
     extents.reset();
     if (!held) return;
     last_attr = held->attr;
-    use.had_quota = !held->quota_accounts.empty();
+    use.lease_ended(!held->quota_accounts.empty());
     held->cache.clear();
     if (!planted_bug("client.keep_grant_after_lease")) held.reset();
 }
@@ -185,8 +191,8 @@ std::string Inode::describe() const {
     flag(unwritten.allocation.under_way(), "allocating");
     flag(held && held->moving.under_way, "moving out");
     flag(dirty(), "dirty");
-    flag(pages.phase != KernelPages::Phase::open, "taking pages back");
-    count(pages.held.size(), "requests for pages");
+    flag(pages.has_sweep(), "taking pages back");
+    count(pages.queued().size(), "requests for pages");
     count(opens.handles(), "handles");
     count(opens.operations(), "pending");
     count(lease.waiters().size(), "waiters");

@@ -1,18 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// Inode: one regular file (or other inode) that is open here. Each of its parts has one lifetime:
-//   Opens      as long as the leader, or a program here, has it open
-//   Held       as long as the lease: what is known of the file
-//   Unwritten  until the cluster has our changes
-// The states of the lease and who may change them stand in lease.h. Pure; single-thread: the loop.
+// Inode: one regular file (or other inode) that is open here. It joins these state machines, which
+// do not know each other, and supplies the facts that each needs from the others:
+//   Opens        the handles, and the leader's record of them
+//   Lease        the lease, and the operations that wait for it
+//   Unwritten    the changes that the cluster does not have yet
+//   KernelPages  the kernel's cached pages; PageBatch has those that must be written together
+// Held is what is known of the file, and lasts as long as the lease. Pure; single-thread: the loop.
 #pragma once
 
 #include <algorithm>
 #include <deque>
-#include <list>
-#include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -21,80 +20,16 @@
 #include "client/base/view_numbers.h"
 #include "client/inode/extent_map.h"
 #include "client/inode/held.h"
+#include "client/inode/kernel_pages.h"
+#include "client/inode/kernel_size.h"
 #include "client/inode/lease.h"
+#include "client/inode/lease_use.h"
 #include "client/inode/opens.h"
+#include "client/inode/page_batch.h"
 #include "client/inode/unwritten.h"
 #include "client/inode/writers.h"
 
 namespace lumeofs::client {
-
-// Recent use of the file, which decides what lease to request and how long to keep it.
-struct LeaseUse {
-    Nanos granted_at = 0;
-    Nanos turn_until = 0;  // a busy writer defers a revoke until then
-    Nanos written_at = 0;
-    Nanos read_at = 0;
-    uint64_t bytes_written = 0;  // under this lease
-    bool scattered = false;      // the last partial lease was of little use
-    bool had_quota = false;      // when the last lease ended
-    uint64_t version_read = 0;   // by the last read without a lease
-    int quiet_reads = 0;         // consecutive reads of that version
-};
-
-// The kernel's pages of the file; pages.h tells the rules.
-struct KernelPages {
-    enum class Lease : uint8_t { none, shared, alone };  // that they are under
-    enum class Phase : uint8_t { open, due, closing, sweeping };
-    struct Request {
-        DataRange locked;  // pages that are empty until it is answered
-        StatusDone go;
-        FatePtr fate = {};  // its pages are not locked any more once it is given up
-        bool is_write = false;
-    };
-    struct Refill {
-        DataRange range;
-        int32_t pid = 0;
-    };
-    struct Passing {
-        int32_t pid = 0;
-        uint64_t offset = 0;
-        Buffer data;
-        uint64_t zeros = 0;  // length of a hole, instead of data
-    };
-    Lease lease = Lease::none;
-    Phase phase = Phase::open;
-    Nanos since = 0;
-    bool asking = false;
-    uint64_t void_grants = 0;
-    std::map<uint64_t, Task> reading;  // each can be begun anew
-    std::map<uint64_t, Passing> passing;
-    std::map<uint64_t, std::vector<Task>> write_backs;  // unanswered, and the waiters of each
-    std::vector<Refill> refilled;  // since the last sweep or write through them
-    std::vector<Request> held;
-    std::vector<Task> gone;      // wait until the kernel has none
-    std::optional<Attr> told;    // when its size was raised last
-    bool revoked = false;        // the sweep ends the write lease, unless an append is served first
-    uint64_t valid_end = 0;      // the kernel has no valid page from here on
-    uint64_t displaced_end = 0;  // of an answered append, if the kernel may not know it
-    uint64_t watched_size = 0;   // as SizeWatch saw it last
-    uint32_t writes = 0;         // unanswered ones through the pages, which may lock a page
-    bool has_stores = false;     // the kernel has written a mapped page back
-    uint64_t failures = 0;       // of the file's write-back: a page in it fails too
-    Errc last_failure = Errc::ok;
-    bool asks_version = false;
-    std::optional<uint64_t> unleased_version;  // of the data, if they were read without a lease
-};
-
-// Mapped pages that must reach the cluster together (coherence/page_batches.h).
-struct PageBatch {
-    uint64_t last_page = 0;    // the number of its change
-    bool needs_sweep = false;  // the kernel may have further pages of the batch
-    bool failed = false;       // nothing more may be written
-    bool reading = false;      // the base
-    int allocations = 0;
-    WriteBuffer::Piece base;  // the chunk's bytes, for the gaps between the pages
-    uint64_t base_serial = 0;
-};
 
 struct Inode {
     Inode(InodeId number, std::shared_ptr<CacheBudget> budget)
@@ -119,6 +54,7 @@ struct Inode {
     HandleId last_writer = 0;  // that was opened; it may be closed
     KernelPages pages;
     PageBatch page_batch;
+    KernelSize kernel_size;
 
     uint64_t serial = 0;  // rises when the data known here is void: what is fetched is not kept
 
@@ -140,14 +76,16 @@ struct Inode {
                !lease.has_waiters();
     }
     bool is_unused() const { return !opens.wanted() && !is_lost(); }  // it may be closed
-    bool has_pages_alone() const { return pages.lease == KernelPages::Lease::alone; }
+    bool has_exclusive_pages() const { return pages.cover() == KernelPages::Cover::exclusive; }
     // Programs may store into them, and nobody is told.
-    bool may_store() const { return has_pages_alone() && lease.writes() && opens.has_mappers(); }
+    bool may_store() const {
+        return has_exclusive_pages() && lease.writes() && opens.has_mappers();
+    }
     // Below this offset, there may be stores into a mapping that have not become writes here yet.
     // That outlasts may_store() while a lost lease is taken again, and after a restart.
     uint64_t pending_stores_end() const {
-        if (!pages.write_backs.empty()) return kFileSizeLimit;
-        return has_pages_alone() && opens.has_mappers() ? pages.valid_end : 0;
+        if (!pages.write_backs().empty()) return kFileSizeLimit;
+        return has_exclusive_pages() && opens.has_mappers() ? pages.valid_end() : 0;
     }
 
     // These leave the facts of the mount at their defaults.
@@ -156,6 +94,7 @@ struct Inode {
     }
     WriteBackFacts write_back_facts() const;
     CloseFacts close_facts() const;
+    PageFacts page_facts() const;
     void note_writer(int32_t pid, const std::optional<CopyOwner>& user);  // before its write
 
     // The reply of Open, Make or AcquireLease gave us the lease.

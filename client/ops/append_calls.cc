@@ -67,8 +67,8 @@ void AppendCalls::admit(const InodePtr& inode, int32_t thread, Way way, const Ta
     Call& call = found->second;
     // A recall may be waiting for the kernel's pages to go. Pages holds a write through them.
     const Task after_pages = [inode, way, write] {
-        const bool sweeps = !inode->pages.gone.empty() && inode->has_pages_alone();
-        sweeps&& way == Way::past_pages ? inode->pages.gone.push_back(write) : write();
+        const bool sweeps = inode->pages.is_sweep_awaited() && inode->has_exclusive_pages();
+        sweeps&& way == Way::past_pages ? inode->pages.sweep_awaited(write) : write();
     };
     if (std::exchange(call.thread, thread) != thread || !call.may_continue) pass_recalls_on(call);
     if (call.recalls.empty()) return after_pages();

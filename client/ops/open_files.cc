@@ -205,7 +205,7 @@ void OpenFiles::add_handle(const InodePtr& inode,
     const bool written_past =
         no_pages || (file->writer ? file->may_map() && !alone : inode->opens.has_direct_writers());
     file->cached = !opens_direct(flags) && !written_past;
-    if (inode->opens.handles() == 0) inode->pages.watched_size = inode->shown().size;
+    if (inode->opens.handles() == 0) inode->kernel_size.size_observed(inode->shown().size);
     const HandleId id = inodes_.open_handle(file);
     inode->opens.handle_opened(file->kind());
     if (file->writer) inode->last_writer = id;
@@ -389,10 +389,7 @@ void OpenFiles::release(HandleId id) {
     inodes_.losses().released(*file);
     if (file->cached) note_kernel_pages(*file);
     file->inode->opens.handle_closed(file->kind());
-    // The next open decides about the pages that the kernel keeps.
-    KernelPages& pages = file->inode->pages;
-    if (file->inode->opens.handles() == 0 && pages.phase == KernelPages::Phase::open)
-        pages.lease = KernelPages::Lease::none;
+    if (file->inode->opens.handles() == 0) file->inode->pages.last_handle_closed();
     locks_.handle_closed(file->ino, id);
     const InodePtr inode = inodes_.find(file->ino);  // another one, if ours was lost
     if (!inode) return;
@@ -526,7 +523,7 @@ void OpenFiles::linger(const InodePtr& inode) {
     // A series of files is released together. A single one may be handed over to another host.
     const bool is_in_series = loop_.now() < std::exchange(series_until_, loop_.now() + kLinger);
     // Without a lease, nothing tells us that it was removed, and it counts until its release.
-    const bool holds_quota = inode->use.had_quota && !inode->lease.held();
+    const bool holds_quota = inode->use.had_quota() && !inode->lease.held();
     if ((is_in_series && !holds_quota) || inode->unwritten.goes_with_names())
         until += kLinger - until % kLinger;
     inode->opens.linger_began(until);

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/ops/size_watch.h"
 
-#include <utility>
-
 namespace lumeofs::client {
 namespace {
 
@@ -45,8 +43,7 @@ void SizeWatch::look_up(const InodePtr& inode) {
 
 void SizeWatch::found(Inode& inode, uint64_t size) {
     if (!is_only_read(inode) || !pages_.can_raise_sizes()) return;
-    if (std::exchange(inode.pages.watched_size, size) != size && size > 0)
-        pages_.raise_size(inode.ino, size);
+    if (inode.kernel_size.size_observed(size) && size > 0) pages_.raise_size(inode.ino, size);
 }
 
 }  // namespace lumeofs::client

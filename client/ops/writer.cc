@@ -32,10 +32,10 @@ Done<uint64_t> Writer::track_pages(const HandlePtr& file, Way way, Done<uint64_t
             done(written);
         };
     }
-    ++inode->pages.writes;
-    if (inode->page_batch.needs_sweep) flusher_.pump(inode);
+    inode->pages.write_began();
+    if (inode->page_batch.needs_sweep()) flusher_.pump(inode);
     return [inode, done = std::move(done)](const Result<uint64_t>& written) {
-        --inode->pages.writes;
+        inode->pages.write_ended();
         done(written);
     };
 }
@@ -163,10 +163,8 @@ void Writer::accept(const Caller& caller,
         job.way == Way::of_page ? Pages::under_passing(*inode, offset, job.data) : job.data,
         meta_.cluster_now());
     if (!job.at_end) inode->unwritten.was_no_append();
-    if (job.way == Way::of_page && batches_pages(*inode)) {
-        inode->page_batch.last_page = inode->last_change();
-        inode->page_batch.needs_sweep = inode->may_store();
-    }
+    if (job.way == Way::of_page && batches_pages(*inode))
+        inode->page_batch.page_buffered(inode->last_change(), inode->may_store());
     if (job.at_end)
         done = pages_.appended(inode, job.way, {job.offset, size}, offset, std::move(done));
     if (job.way != Way::of_page) {
@@ -191,11 +189,11 @@ void Writer::write_through(const Caller& caller,
                            const WriteJob& job,
                            const Done<uint64_t>& done) {
     const InodePtr inode = file->inode;
-    const uint64_t size = job.data.size(), before = inode->pages.failures;
+    const uint64_t size = job.data.size(), before = inode->pages.failures();
     const auto flushed = [=, this, way = job.way](const Status& status) {
         if (!status.is_ok()) return done(failure(caller, *file, way, status));
-        if (way == Way::of_page && inode->pages.failures != before)
-            return done(inode->pages.last_failure);
+        if (way == Way::of_page && inode->pages.failures() != before)
+            return done(inode->pages.last_failure());
         const Status lost = tell_loss(*file, way);
         lost.is_ok() ? done(size) : done(lost);
     };
@@ -215,7 +213,7 @@ void Writer::close(const HandlePtr& file, StatusDone done) {
                       !inode->lease.has_waiters();
     // First, so that the commit carries the release. A mapping outlives the descriptor, and a log
     // that is opened for each line will need the lease again.
-    if (last && !inode->has_pages_alone() && !inode->opens.is_reopened_log())
+    if (last && !inode->has_exclusive_pages() && !inode->opens.is_reopened_log())
         leases_.return_lease(inode);
     flusher_.flush(inode, [this, file, done = std::move(done)](const Status& status) {
         acks_.after_log([=, this] { done(status.is_ok() ? losses_.check_handle(*file) : status); });

@@ -32,7 +32,7 @@ void block_unlock(const RequestPtr& request, const client::InodePtr& inode, cons
         });
     if (!client::is_unidentified(caller.pid)) client::has_begun(caller.fate);
     mount.pages.when_fresh([=] {
-        if (!inode->pages.has_stores) return end(Status());
+        if (!inode->pages.has_stores()) return end(Status());
         LFS_LOG(error,
                 "a process of user {} unlocks inode {}, whose mapped changes may be lost; this "
                 "mount cannot kill it, so the call blocks: restart the program",
