@@ -63,7 +63,7 @@ void Flusher::finish_early_write(const InodePtr& inode,
     const bool is_in_file = writable_chunk(*inode, piece.offset, piece.data.size()) == spare;
     const bool counts = reached.is_ok() && is_in_file;
     if (counts) inode->unwritten.chunks.reached(*spare, *reached);
-    if (counts || inode->is_lost() || !inode->held || reached.code() == Errc::no_session)
+    if (counts || !inode->live_held() || reached.code() == Errc::no_session)
         return piece_done(inode, piece, reached.status());
     send_piece(inode, piece);
 }

@@ -166,7 +166,7 @@ void Flusher::send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece)
                   [this, inode, chunk, piece](const Result<WriteName>& reached) {
                       if (inode->lease.reclaiming()) return;  // suspended
                       if (reached.is_ok()) inode->unwritten.chunks.reached(*chunk, *reached);
-                      if (reached.code() == Errc::conflict && inode->held && !inode->is_lost())
+                      if (reached.code() == Errc::conflict && inode->live_held())
                           return send_piece(inode, piece);
                       piece_done(inode, piece, reached.status());
                   });
@@ -175,9 +175,9 @@ void Flusher::send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece)
 void Flusher::piece_done(const InodePtr& inode,
                          const WriteBuffer::Piece& piece,
                          const Status& status) {
-    const bool is_live = !inode->is_lost();
-    if (!status.is_ok() && is_live) events_.on_failure(*inode, status.code());
-    Held* held = is_live ? inode->held.get() : nullptr;
+    const bool is_new_loss = !status.is_ok() && !inode->is_lost();
+    if (is_new_loss) events_.on_failure(*inode, status.code());
+    Held* held = inode->live_held();
     const bool is_in_tail = held != nullptr && status.is_ok() && piece.end() > held->tail_start();
     inode->unwritten.piece_ended(piece, is_in_tail, loop_.now());
     if (held != nullptr) {
@@ -194,7 +194,7 @@ void Flusher::piece_done(const InodePtr& inode,
             inode->unwritten.touch();
         }
     }
-    if (!status.is_ok() && is_live) {
+    if (is_new_loss) {
         const bool gone = status.code() == Errc::noent || status.code() == Errc::stale;
         record_error(*inode, gone ? Status(Errc::io, "the chunk is gone") : status);
         batches_.on_write_failed(inode);
@@ -244,8 +244,8 @@ void Flusher::allocate(const InodePtr& inode) {
 }
 
 void Flusher::on_allocated(const InodePtr& inode, const MetaAnswer& answer, bool took_spare) {
-    Held* held = inode->held.get();
-    if (inode->is_lost() || held == nullptr) return;
+    Held* held = inode->live_held();
+    if (held == nullptr) return;
     const Errc code = answer.status.code();
     if (!answer.status.is_ok() && inode->lease.reclaiming()) return events_.need_lease(inode);
     if (code == Errc::recall) {  // the leader does not know our lease: take it again

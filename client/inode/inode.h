@@ -60,6 +60,8 @@ struct Inode {
 
     void wake_readers();
     bool is_lost() const { return lease.is_lost(); }  // operations ask admit() instead
+    // For the answer to a write-back. Null if the lease has ended, or the file is lost.
+    Held* live_held() const { return is_lost() ? nullptr : held.get(); }
     bool dirty() const { return unwritten.dirty(); }
     uint64_t last_change() const { return unwritten.last_change(); }
     // Only a commit ends it.

@@ -37,6 +37,9 @@ struct Space::Job {
     std::deque<DataRange> ranges = {};
     Losses::Counts losses_before = {};
     Task leave = {};
+
+    // After an answer. Otherwise end_step() reports the error, or the loss of the file.
+    bool may_continue(const Status& status) const { return status.is_ok() && !inode->is_lost(); }
 };
 
 void Space::fallocate(
@@ -73,7 +76,7 @@ void Space::check_room(const JobPtr& job) {
 template <typename Next>
 auto Space::then(const JobPtr& job, Next next) {
     return [=, this](const Status& status) {
-        status.is_ok() && !job->inode->is_lost() ? next() : end_step(job, status);
+        job->may_continue(status) ? next() : end_step(job, status);
     };
 }
 
@@ -181,7 +184,7 @@ void Space::punch_whole(const JobPtr& job) {
     op.truncate_generation = job->held().truncate_generation;
     names_.write_back(op, [=, this](const MetaAnswer& answer) {
         if (answer.reply.attr) job->inode->learn(*answer.reply.attr);
-        if (answer.status.is_ok() && !job->inode->is_lost()) {
+        if (job->may_continue(answer.status)) {
             // A range that is not noted as a hole here is asked for when it matters.
             auto& chunks = job->held().layout.chunks;
             chunks.erase(chunks.lower_bound(op.first), chunks.lower_bound(op.first + op.count));
@@ -215,7 +218,7 @@ void Space::reserve(const JobPtr& job) {
         flusher_.writable_chunk(*job->inode, job->from, job->step_end - job->from);
     if (!chunk || tail) return make_writable(job, tail, [=, this] { reserve(job); });
     const auto leave_out = [=, this](const Result<std::vector<DataRange>>& taken) {
-        if (!taken || job->inode->is_lost()) return end_step(job, taken.status());
+        if (!job->may_continue(taken.status())) return end_step(job, taken.status());
         const std::vector<DataRange> free = all_but(*taken, job->in_chunk());
         job->ranges.assign(free.begin(), free.end());
         if (!job->ranges.empty() && job->ranges[0].length > kMaxIoBytes) {
@@ -261,7 +264,7 @@ void Space::make_writable(const JobPtr& job, bool tail, const Task& next) {
     job->is_tail_announced |= tail;
     names_.write_back(op, [=, this](const MetaAnswer& answer) {
         if (answer.reply.attr) job->inode->learn(*answer.reply.attr);
-        if (!answer.status.is_ok() || job->inode->is_lost()) return end_step(job, answer.status);
+        if (!job->may_continue(answer.status)) return end_step(job, answer.status);
         job->held().grower = true;
         job->held().layout.adopt(answer.reply.grants);
         job->caller.waits() ? next() : end_step(job, Status(Errc::canceled));
