@@ -96,8 +96,14 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
           [this](InodeId ino) { return is_in_use(inodes_.all(), ino); },
           [this](const auto& entries, Errc why) { on_log_lost(entries, why); }),
       directories_(loop_, meta_, known_names_, options_),
-      flusher_(
-          loop_, meta_, known_names_, chunks_, inodes_, options_.dirty_limit, flusher_events()),
+      flusher_(loop_,
+               meta_,
+               known_names_,
+               chunks_,
+               inodes_,
+               options_.dirty_limit,
+               advance_,
+               [this](Inode& inode, Errc why) { salvage.on_failure(inode, why); }),
       quotas_(loop_, meta_, chunks_, known_names_.log(), inodes_, flusher_),
       leases_(loop_,
               meta_,
@@ -105,6 +111,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
               chunks_,
               inodes_,
               flusher_,
+              advance_,
               {[this](const InodePtr& inode) { files.close_if_unused(inode); },
                [this](const Inode& inode) { salvage.add(inode); },
                [this](InodeId ino) { return locks.has_any(ino); }}),
@@ -114,22 +121,11 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       lost_locks(loop_, options_, inodes_),
       changes(meta_, known_names_, directories_, inodes_, flusher_, lost_locks, acks_, log_quotas_),
       locks(loop_, meta_, lost_locks, options_),
-      pages(loop_, meta_, inodes_, leases_, flusher_),
+      pages(loop_, meta_, inodes_, leases_, flusher_, advance_),
       attributes(meta_, known_names_, changes, inodes_, leases_, flusher_, atimes_),
       xattrs(meta_, known_names_, changes, inodes_, flusher_, attributes, metadata_budget_),
-      files(loop_,
-            meta_,
-            known_names_,
-            changes,
-            flusher_,
-            inodes_,
-            leases_,
-            attributes,
-            locks,
-            pages),
       names(meta_, known_names_, changes, inodes_, attributes, files, options_),
       reader(meta_, chunks_, leases_, options_),
-      writer(meta_, leases_, flusher_, acks_, pages, quotas_, locks, lost_locks, inodes_.losses()),
       view_files(meta_, inodes_, reader, [this] { return status(); }),
       copier(known_names_,
              inodes_,
@@ -147,13 +143,12 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
     });
 }
 
-FlusherEvents Mount::flusher_events() {
-    return {[this](const InodePtr& inode) { leases_.acquire(inode); },
-            [this](const InodePtr& inode, bool back) { leases_.on_released(inode, back); },
-            [this](const InodePtr& inode) { leases_.advance(inode); },
-            [this](Inode& inode, Errc why) { salvage.on_failure(inode, why); },
-            [this](const InodePtr& inode) { pages.give_up(inode); },
-            [this](const InodePtr& inode) { pages.abandon(inode); }};
+void Mount::advance(const InodePtr& file) {
+    const InodePtr inode = file;  // a step may destroy the owner of the reference
+    bool needs_sweep = flusher_.step(inode);
+    while (leases_.step(inode)) needs_sweep = flusher_.step(inode);
+    pages.step(inode, needs_sweep);
+    if (inode->is_unused() && leases_.is_idle(*inode)) files.close_if_unused(inode);
 }
 
 MetaEvents Mount::meta_events() {

@@ -71,7 +71,7 @@ private:
     void forget_names();
     void remember_paths();
     ChunkEvents chunk_events();
-    FlusherEvents flusher_events();
+    void advance(const InodePtr& file);  // coherence/advance.h
     struct Stopping {
         Nanos patience = 0;
         std::function<bool()> keeps_trying;
@@ -100,6 +100,7 @@ private:
     KnownNames known_names_;
     WrittenDirectories directories_;
     RecoveryPaths recovery_paths_{meta_, known_names_};
+    const Advance advance_ = [this](const InodePtr& inode) { advance(inode); };
     Flusher flusher_;
     EarlyAcks acks_{loop_, meta_, known_names_, flusher_, options_};
     Quotas quotas_;
@@ -120,10 +121,29 @@ public:
     Pages pages;
     Attributes attributes;
     Xattrs xattrs;
-    OpenFiles files;
+    OpenFiles files{loop_,
+                    meta_,
+                    known_names_,
+                    changes,
+                    flusher_,
+                    inodes_,
+                    leases_,
+                    attributes,
+                    locks,
+                    pages,
+                    advance_};
     Names names;
     Reader reader;
-    Writer writer;
+    Writer writer{meta_,
+                  leases_,
+                  flusher_,
+                  acks_,
+                  pages,
+                  quotas_,
+                  locks,
+                  lost_locks,
+                  inodes_.losses(),
+                  advance_};
     ViewFiles view_files;
     Copier copier;
     Space space{known_names_,

@@ -6,6 +6,7 @@
 
 #include "client/base/layout.h"
 #include "client/base/op_tracker.h"
+#include "client/coherence/lease_return.h"
 #include "client/inode/admission.h"
 #include "client/rpc/convert.h"
 #include "common/base/log.h"
@@ -26,28 +27,24 @@ Flusher::Flusher(OwnLoop& loop,
                  ChunkClient& chunks,
                  Inodes& inodes,
                  uint64_t dirty_limit,
-                 FlusherEvents events)
+                 const Advance& advance,
+                 OnFailure on_failure)
     : loop_(loop),
       meta_(meta),
       names_(names),
       chunks_(chunks),
       inodes_(inodes),
       dirty_limit_(dirty_limit),
-      events_(std::move(events)),
-      batches_(loop,
-               chunks,
-               {events_.need_sweep,
-                events_.on_pages_lost,
-                [this](const InodePtr& inode) { allocate(inode); },
-                [this](const InodePtr& inode) { pump(inode); },
-                [this](const InodePtr& inode, const auto& piece) { send_piece(inode, piece); }}) {}
+      advance_(advance),
+      on_failure_(std::move(on_failure)),
+      batches_(loop, chunks, advance) {}
 
 void Flusher::flush(const InodePtr& inode, bool data_only, StatusDone done) {
     if (!admit(*inode, done)) return;
     skip_empty_commit(*inode);
     if (!inode->dirty() && !inode->lease.releasing()) return done(ok_status());
     inode->unwritten.flush_requested(data_only, std::move(done));
-    pump(inode);
+    advance_(inode);
     names_.log().hurry(names_.log().position_of(inode->ino));
 }
 
@@ -117,28 +114,46 @@ WriteBackFacts Flusher::facts_of(const Inode& inode) const {
     return facts;
 }
 
-void Flusher::pump(const InodePtr& at) {
-    const InodePtr inode = at;
+bool Flusher::step(const InodePtr& inode) {
     for (;;) {
         switch (inode->unwritten.next_step(facts_of(*inode))) {
             case WriteBackStep::stay_inline: inode->stay_inline(); break;
             case WriteBackStep::finish_jobs: finish_jobs(inode, inode->last_change()); break;
-            case WriteBackStep::wait: return;
-            case WriteBackStep::take_lease: return events_.need_lease(inode);
-            case WriteBackStep::return_chunks: return take_back(inode);
-            case WriteBackStep::send_inline: return send_inline(inode, inode->last_change());
-            case WriteBackStep::announce: return announce_overwrite(inode);
-            case WriteBackStep::send_pieces: send_pieces(inode); return commit_if_due(inode);
+            case WriteBackStep::wait: return false;
+            case WriteBackStep::return_chunks: take_back(inode); return false;
+            case WriteBackStep::send_inline: send_inline(inode, inode->last_change()); return false;
+            case WriteBackStep::announce: announce_overwrite(inode); return false;
+            case WriteBackStep::send_pieces: {
+                const bool needs_sweep = send_pieces(inode);
+                commit_if_due(inode);
+                return needs_sweep;
+            }
         }
     }
 }
 
-void Flusher::send_pieces(const InodePtr& inode) {
+bool Flusher::send_pieces(const InodePtr& inode) {
     Unwritten& changes = inode->unwritten;
     const uint64_t due = changes.due(inode->lease.returning());
     if (!changes.allocation.parked().empty() && !changes.allocation.under_way()) allocate(inode);
-    if (batches_.advance(inode, due > 0)) return;
-    while (const auto piece = changes.take_piece(due)) send_piece(inode, *piece);
+    PageBatch& batch = inode->page_batch;
+    const BatchFacts facts = PageBatches::facts_of(*inode, due > 0);
+    if (!facts.is_buffered || batch.base_serial() != inode->serial) batch.base_outdated();
+    switch (batch.next_step(facts)) {
+        case BatchStep::none:
+            while (const auto piece = changes.take_piece(due)) send_piece(inode, *piece);
+            break;
+        case BatchStep::wait: break;
+        case BatchStep::sweep: return true;
+        case BatchStep::allocate:
+            batch.allocation_sent();
+            allocate(inode);
+            break;
+        case BatchStep::read_base: batches_.read_base(inode, facts.gapped); break;
+        case BatchStep::send: send_piece(inode, changes.take_joined(batch.take_base())); break;
+        case BatchStep::fail: batch.write_failed(); break;
+    }
+    return false;
 }
 
 ChunkPtr Flusher::writable_chunk(const Inode& inode, uint64_t offset, uint64_t length) const {
@@ -176,7 +191,7 @@ void Flusher::piece_done(const InodePtr& inode,
                          const WriteBuffer::Piece& piece,
                          const Status& status) {
     const bool is_new_loss = !status.is_ok() && !inode->is_lost();
-    if (is_new_loss) events_.on_failure(*inode, status.code());
+    if (is_new_loss) on_failure_(*inode, status.code());
     Held* held = inode->live_held();
     const bool is_in_tail = held != nullptr && status.is_ok() && piece.end() > held->tail_start();
     inode->unwritten.piece_ended(piece, is_in_tail, loop_.now());
@@ -197,13 +212,13 @@ void Flusher::piece_done(const InodePtr& inode,
     if (is_new_loss) {
         const bool gone = status.code() == Errc::noent || status.code() == Errc::stale;
         record_error(*inode, gone ? Status(Errc::io, "the chunk is gone") : status);
-        batches_.on_write_failed(inode);
+        PageBatches::on_write_failed(*inode);
     }
     account(inode);
     // Only a commit frees the memory of the tail.
     const bool commits = tail_bytes_ >= dirty_limit_ / 4 && !inode->unwritten.tail().empty() &&
                          !inode->unwritten.is_awaited() && !inode->lease.returning();
-    commits ? flush(inode, true, [](const Status&) {}) : pump(inode);
+    commits ? flush(inode, true, [](const Status&) {}) : advance_(inode);
 }
 
 void Flusher::suspend(Inode& inode, Reclaim reclaim) {
@@ -247,14 +262,14 @@ void Flusher::on_allocated(const InodePtr& inode, const MetaAnswer& answer, bool
     Held* held = inode->live_held();
     if (held == nullptr) return;
     const Errc code = answer.status.code();
-    if (!answer.status.is_ok() && inode->lease.reclaiming()) return events_.need_lease(inode);
+    if (!answer.status.is_ok() && inode->lease.reclaiming()) return advance_(inode);
     if (code == Errc::recall) {  // the leader does not know our lease: take it again
         inode->lease.leader_forgot();
-        return events_.need_lease(inode);
+        return advance_(inode);
     }
     if (code == Errc::conflict && answer.reply.attr) {
         inode->learn(*answer.reply.attr);
-        return pump(inode);
+        return advance_(inode);
     }
     // A chunkd may have told us of a newer configuration while the answer was on its way: what was
     // granted under the older one says nothing about the newer.
@@ -284,7 +299,7 @@ void Flusher::on_allocated(const InodePtr& inode, const MetaAnswer& answer, bool
             piece_done(inode, piece, answer.status);
         }
     }
-    if (allocation.parked().empty() || progress) return pump(inode);
+    if (allocation.parked().empty() || progress) return advance_(inode);
     if (outdated) return allocate(inode);
     // Answers have crossed: asked for again, but not at once, or it could go round for ever.
     LFS_LOG(warn,
@@ -294,7 +309,7 @@ void Flusher::on_allocated(const InodePtr& inode, const MetaAnswer& answer, bool
     inode->unwritten.allocation.requested();
     loop_.at(loop_.now() + kAllocateAgain, [this, inode] {
         inode->unwritten.allocation.answered();
-        pump(inode);
+        advance_(inode);
     });
 }
 
@@ -332,7 +347,7 @@ MetaDone Flusher::committed(const InodePtr& inode, Commit commit) {
         inode->unwritten.commit_answered();
         if (inode->is_lost()) return;
         if (inode->held) on_committed(inode, commit, answer);
-        events_.on_progress(inode);
+        advance_(inode);
     };
 }
 
@@ -352,8 +367,8 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
     if (code == Errc::recall || outdated || code == Errc::not_inline) {
         return commit_again(inode, commit, answer);
     }
-    if (!ok) events_.on_failure(*inode, code);
-    if (!ok) batches_.on_write_failed(inode);
+    if (!ok) on_failure_(*inode, code);
+    if (!ok) PageBatches::on_write_failed(*inode);
     if (commit.announces) held.announced = held.mtime_committed = true;  // also if it is refused
     if (!commit.partial || !ok) changes.commit_covered(commit.covered);
     drop_gathered(held.gathered, commit.gathered);
@@ -387,10 +402,16 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
     }
     changes.commit_ended(ok ? held.tail_start() : kFileSizeLimit, commit.sent_at);
     if (refused) inode->lease.commit_refused();
-    if (released) events_.on_released(inode, ok);
+    if (released) end_lease(inode, ok);
     account(inode);
     finish_jobs(inode, changes.committed());
-    pump(inode);
+}
+
+// The last commit under the lease has been answered.
+void Flusher::end_lease(const InodePtr& inode, bool is_returned) {
+    inode->end_lease();
+    if (!is_returned || inode->lease.is_revoked()) send_lease_return(meta_, inode, advance_);
+    inode->wake_readers();
 }
 
 // The leader's state differs from what the commit took for granted.
@@ -402,7 +423,6 @@ void Flusher::commit_again(const InodePtr& inode, const Commit& commit, const Me
     if (answer.reply.attr) inode->learn(*answer.reply.attr);
     if (answer.status.code() == Errc::recall) {
         inode->lease.leader_forgot();
-        events_.need_lease(inode);
     } else if (answer.status.code() == Errc::not_inline && was_inline &&
                !held.inline_change.empty()) {
         held.is_inline = false;
@@ -411,7 +431,7 @@ void Flusher::commit_again(const InodePtr& inode, const Commit& commit, const Me
         const View bytes = View(held.inline_data).subspan(change.from, change.to - change.from);
         inode->unwritten.write(change.from, Buffer::copy_of(bytes));
     }
-    pump(inode);
+    advance_(inode);
     inode->wake_readers();
 }
 
@@ -458,8 +478,7 @@ void Flusher::take_back(const InodePtr& inode) {
             inode->held->moving.taken_back = code == Errc::recall || code == Errc::conflict;
             if (code == Errc::recall) inode->lease.leader_forgot();
         }
-        pump(inode);
-        events_.on_progress(inode);
+        advance_(inode);
     });
 }
 

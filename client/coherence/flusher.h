@@ -5,9 +5,9 @@
 //   A5  Before the first byte of a chunk is overwritten under a lease, a commit has advanced the
 //       file's version and times. Cached copies and backups notice the change even after a crash.
 //
-// All of it uses reserved slots and waits for no recall, as recalls wait for it [29]. pump() is
-// called after every event, and carries out Unwritten::next_step(). The lease is not its business:
-// it says when it needs one, and what has become of a commit that was to give it back.
+// All of it uses reserved slots and waits for no recall, as recalls wait for it [29]. step()
+// carries out Unwritten::next_step(). The answers to its requests become events of the write-back
+// and the lease, and end in an Advance (advance.h).
 // single-thread: the loop.
 #pragma once
 
@@ -28,36 +28,27 @@
 
 namespace lumeofs::client {
 
-struct FlusherEvents {
-    // The leader has forgotten the lease, and our changes need it.
-    std::function<void(const InodePtr&)> need_lease;
-    // The commit that was to give the lease back was answered; false: it did not.
-    std::function<void(const InodePtr&, bool given_back)> on_released;
-    // Something that others may wait for has ended.
-    std::function<void(const InodePtr&)> on_progress;
-    // A write-back has failed, and its changes are about to be dropped.
-    std::function<void(Inode&, Errc)> on_failure;
-    // The kernel must write the file's remaining mapped pages back.
-    std::function<void(const InodePtr&)> need_sweep;
-    // Mapped pages are lost, so the file's handles must fail.
-    std::function<void(const InodePtr&)> on_pages_lost;
-};
-
 class Flusher {
 public:
+    // A write-back has failed, and its changes are about to be dropped.
+    using OnFailure = std::function<void(Inode&, Errc)>;
+
     Flusher(OwnLoop& loop,
             MetaClient& meta,
             KnownNames& names,
             ChunkClient& chunks,
             Inodes& inodes,
             uint64_t dirty_limit,
-            FlusherEvents events);
+            const Advance& advance,
+            OnFailure on_failure);
+
+    // For Mount::advance(). True: the kernel must first write its mapped pages back.
+    bool step(const InodePtr& inode);
 
     // Answers when all that has been changed by now is committed; data_only: as fdatasync(2).
     void flush(const InodePtr& inode, StatusDone done) { flush(inode, false, std::move(done)); }
     void flush(const InodePtr& inode, bool data_only, StatusDone done);
     void flush_each(const Inodes::Table& files, const Task& done);
-    void pump(const InodePtr& inode);
     // Sends a small file with its name, and keeps the lease. True: all its changes are committed,
     // or stand in the name log.
     bool send_ahead(const InodePtr& inode);
@@ -84,12 +75,11 @@ public:
     // The chunk of [offset, offset + length), if it was granted to us so far; else null.
     ChunkPtr writable_chunk(const Inode& inode, uint64_t offset, uint64_t length) const;
 
-    PageBatches& page_batches() { return batches_; }
     uint64_t dirty_bytes() const { return dirty_bytes_; }
 
 private:
     WriteBackFacts facts_of(const Inode& inode) const;
-    void send_pieces(const InodePtr& inode);
+    bool send_pieces(const InodePtr& inode);  // returns as step()
     void send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece);
     void piece_done(const InodePtr& inode, const WriteBuffer::Piece& piece, const Status& status);
     void allocate(const InodePtr& inode);
@@ -115,6 +105,7 @@ private:
     void send_inline(const InodePtr& inode, uint64_t covered);
     MetaDone committed(const InodePtr& inode, Commit commit);
     void on_committed(const InodePtr& inode, const Commit& commit, const MetaAnswer& answer);
+    void end_lease(const InodePtr& inode, bool is_returned);
     void commit_again(const InodePtr& inode, const Commit& commit, const MetaAnswer& answer);
     void take_back(const InodePtr& inode);
     void finish_jobs(const InodePtr& inode, uint64_t done);
@@ -128,7 +119,8 @@ private:
     ChunkClient& chunks_;
     Inodes& inodes_;
     const uint64_t dirty_limit_;
-    const FlusherEvents events_;
+    const Advance& advance_;
+    const OnFailure on_failure_;
     uint64_t borrowable_ = 0;  // from the read cache
     uint64_t dirty_bytes_ = 0;
     uint64_t tail_bytes_ = 0;  // of all files

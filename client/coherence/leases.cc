@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "client/coherence/lease_return.h"
 #include "client/inode/admission.h"
 #include "client/rpc/convert.h"
 #include "common/base/log.h"
@@ -23,6 +24,7 @@ Leases::Leases(OwnLoop& loop,
                ChunkClient& chunks,
                Inodes& inodes,
                Flusher& flusher,
+               const Advance& advance,
                LeaseEvents events)
     : loop_(loop),
       meta_(meta),
@@ -30,6 +32,7 @@ Leases::Leases(OwnLoop& loop,
       chunks_(chunks),
       inodes_(inodes),
       flusher_(flusher),
+      advance_(advance),
       events_(std::move(events)) {}
 
 bool Leases::counts(const Inode& inode) const {
@@ -72,7 +75,7 @@ void Leases::note_unleased_read(const InodePtr& inode, uint64_t version) {
             } else if (inode->lease.accepts_grant(answer.reply.grant_number, times)) {
                 inode->adopt_grant(answer.reply, true);
             }
-            advance(inode);
+            advance_(inode);
         });
 }
 
@@ -85,7 +88,7 @@ void Leases::recheck_sharing(const InodePtr& inode) {
 void Leases::queue(const InodePtr& inode, LeaseWaiter waiter) {
     waiter.since = loop_.now();
     inode->lease.operation_queued(std::move(waiter));
-    advance(inode);
+    advance_(inode);
     if (inode->lease.has_waiters()) hurry_log(*inode);
 }
 
@@ -104,7 +107,7 @@ void Leases::need_alone(const InodePtr& inode, StatusDone refused, Alone run) {
             const Task end = [this, inode] {
                 inode->opens.operation_ended();
                 inode->lease.exclusive_ended();
-                advance(inode);
+                advance_(inode);
             };
             if (inode->lease.reclaiming()) {
                 need_alone(inode, refused, run);
@@ -121,29 +124,33 @@ void Leases::need_alone(const InodePtr& inode, StatusDone refused, Alone run) {
     queue(inode, {true, std::move(begin)});
 }
 
-void Leases::advance(const InodePtr& at) {
-    const InodePtr inode = at;  // `at` may be a member of what goes away below
-    for (;;) {
-        LeaseFacts facts = inode->lease_facts();
-        facts.is_session_valid = meta_.lease_valid();
-        switch (inode->lease.next_step(facts)) {
-            case LeaseStep::wait: return;
-            case LeaseStep::fail_waiters: return fail_waiters(*inode, file_lost_error());
-            case LeaseStep::request: return acquire(inode);
-            case LeaseStep::flush: return flusher_.pump(inode);
-            case LeaseStep::send_return:
-                inode->end_lease();
-                give_back(inode);
-                inode->wake_readers();
-                break;
-            case LeaseStep::begin_return:
-                inode->use.span_exceeded();
-                inode->lease.return_began();
-                break;
-            case LeaseStep::run_waiter: inode->lease.take_next_waiter()(ok_status()); break;
-            case LeaseStep::idle: return events_.on_idle(inode);
-        }
+LeaseStep Leases::next_step(const Inode& inode) const {
+    LeaseFacts facts = inode.lease_facts();
+    facts.is_session_valid = meta_.lease_valid();
+    return inode.lease.next_step(facts);
+}
+
+bool Leases::step(const InodePtr& inode) {
+    switch (next_step(*inode)) {
+        case LeaseStep::wait:
+        case LeaseStep::idle: return false;
+        case LeaseStep::fail_waiters: fail_waiters(*inode, file_lost_error()); return false;
+        case LeaseStep::request: acquire(inode); return false;
+        case LeaseStep::send_return:
+            inode->end_lease();
+            send_lease_return(meta_, inode, advance_);
+            inode->wake_readers();
+            break;
+        case LeaseStep::begin_return:
+            inode->use.span_exceeded();
+            inode->lease.return_began();
+            break;
+        case LeaseStep::run_waiter:
+            inode->lease.take_next_waiter()(ok_status());
+            inode->lease.waiter_returned();
+            break;
     }
+    return true;
 }
 
 void Leases::fail_waiters(Inode& inode, const Status& status) {
@@ -151,7 +158,6 @@ void Leases::fail_waiters(Inode& inode, const Status& status) {
 }
 
 void Leases::acquire(const InodePtr& inode) {
-    if (!inode->lease.may_request(inode->lease_facts())) return;
     inode->lease.request_sent();
     wire::AcquireLeaseT op;
     op.ino = inode->ino.value;
@@ -166,7 +172,7 @@ void Leases::acquire(const InodePtr& inode) {
                               inode->lease.request_answered();
                               if (!inode->is_lost()) on_acquired(inode, times, answer);
                               if (!inode->lease.forgotten()) inode->wake_readers();
-                              advance(inode);
+                              advance_(inode);
                           });
 }
 
@@ -177,7 +183,7 @@ void Leases::on_acquired(const InodePtr& inode, uint64_t returns_then, const Met
             const bool wanted = inode->lease.returning();
             events_.salvage(*inode);
             inode->end_lease();
-            if (wanted) give_back(inode);
+            if (wanted) send_lease_return(meta_, inode, advance_);
             flusher_.give_up(inode, answer.status);
         }
         return fail_waiters(*inode, answer.status);
@@ -190,7 +196,6 @@ void Leases::on_acquired(const InodePtr& inode, uint64_t returns_then, const Met
         inode->lease.has_waiters() ? now - inode->lease.waiters().front().since : 0;
     inode->use.write_granted(now, waited);
     inode->adopt_grant(answer.reply, !answer.reply.sole_opener);
-    flusher_.pump(inode);
 }
 
 // The lease that came with an open, unless we have or are doing something with a lease already, or
@@ -214,10 +219,7 @@ void Leases::on_time() {
         inode->opens.session_lapsed();
     }
     const Inodes::Table inodes = inodes_.all();
-    for (const auto& [ino, inode] : inodes) {
-        flusher_.pump(inode);
-        advance(inode);
-    }
+    for (const auto& [ino, inode] : inodes) advance_(inode);
 }
 
 void Leases::tick() {
@@ -284,13 +286,14 @@ void Leases::on_recall(const wire::RecallT& recall) {
     if (!revoke) return on_flush_recall(inode, recall.number);
     inode->opens.lease_revoked();
     inode->lease.recall_received(recall.last_grant);
-    if (!inode->lease.held() && !inode->lease.forgotten()) return give_back(inode);
+    if (!inode->lease.held() && !inode->lease.forgotten())
+        return send_lease_return(meta_, inode, advance_);
     inodes_.obtain(ino);  // it is no longer cached
     // A closed file is released instead, so that the other session becomes its only opener.
     if (inode->opens.is_registered() && !inode->opens.wanted() && !inode->opens.has_request() &&
         !inode->busy() && !inode->unsaved() && !inode->lease.has_waiters() &&
         names_.log().position_of(ino) == 0)
-        return events_.on_idle(inode);
+        return events_.close(inode);
     inode->lease.revoke_deferred();
     hurry_log(*inode);
     return_lease(inode);
@@ -347,25 +350,7 @@ void Leases::say_obeying() {
 void Leases::return_lease(const InodePtr& inode) {
     if (inode->lease.returning() || inode->lease.releasing() || inode->is_lost()) return;
     inode->lease.return_began();
-    advance(inode);
-}
-
-// Tells the leader that we have nothing of it. Requires: nothing dirty, no lease.
-void Leases::give_back(const InodePtr& inode) {
-    wire::GiveBackT op;
-    op.ino = inode->ino.value;
-    inode->lease.return_sent();
-    meta_.session_request(op, [this, inode](const MetaAnswer&) {
-        inode->lease.return_answered();
-        advance(inode);
-    });
-}
-
-void Leases::on_released(const InodePtr& inode, bool given_back) {
-    if (!given_back) give_back(inode);
-    inode->end_lease();
-    if (inode->lease.is_revoked()) give_back(inode);
-    inode->wake_readers();
+    advance_(inode);
 }
 
 // --- losing it
@@ -399,7 +384,7 @@ void Leases::drop_expired() {
     for (const auto& [ino, inode] : inodes) {
         if (!inode->lease.held() || inode->lease.writes()) continue;
         inode->end_lease();
-        advance(inode);
+        advance_(inode);
     }
 }
 
@@ -411,12 +396,12 @@ void Leases::on_lost(InodeId ino) {
         !inode->lease.forgotten()) {
         inode->end_lease();
         inode->wake_readers();
-        return advance(inode);
+        return advance_(inode);
     }
     if (!inode->held || !inode->lease.may_suspend()) return abandon(ino);
     ++files_lost_;
     flusher_.suspend(*inode, beyond_buffer ? Reclaim::all : Reclaim::buffered);
-    advance(inode);
+    advance_(inode);
 }
 
 // A lease that was being taken again is not declared, so the leader cannot report it as lost.
@@ -485,7 +470,7 @@ void Leases::abandon(InodeId ino) {
     // The leader has it as open here still.
     const InodePtr closed = inodes_.obtain(ino);
     closed->opens.replaced(inode->opens, events_.has_locks(ino));
-    events_.on_idle(closed);
+    events_.close(closed);
 }
 
 void Leases::fail(const InodePtr& inode) {
@@ -495,7 +480,7 @@ void Leases::fail(const InodePtr& inode) {
     inode->end_lease();
     flusher_.give_up(inode, Status(Errc::io, "the lease has ended with data not written back"));
     inode->wake_readers();
-    advance(inode);
+    advance_(inode);
 }
 
 // Everything from before is gone: what was dirty fails, handles answer io, and what is opened from

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Leases: takes the leases of inodes, obeys recalls, gives back. The order of work follows from the
-// states of the lease (lease.h): advance() is called whenever something has changed, and does what
-// can be done now. When nobody needs an inode any more it says so (on_idle).
+// Leases: requests and returns the leases of files, and handles recalls. step() carries out
+// Lease::next_step(). Every event ends in an Advance (advance.h).
 //
 //   F4  A client caches and buffers only the chunks that its lease covers. It trusts the file's
 //       size and times only under a lease of the whole file.
@@ -28,8 +27,8 @@
 namespace lumeofs::client {
 
 struct LeaseEvents {
-    std::function<void(const InodePtr&)> on_idle;
-    std::function<void(const Inode&)> salvage;  // its changes are about to be dropped
+    std::function<void(const InodePtr&)> close;  // if it is unused
+    std::function<void(const Inode&)> salvage;   // its changes are about to be dropped
     std::function<bool(InodeId)> has_locks;
 };
 
@@ -41,7 +40,12 @@ public:
            ChunkClient& chunks,
            Inodes& inodes,
            Flusher& flusher,
+           const Advance& advance,
            LeaseEvents events);
+
+    // --- for Mount::advance()
+    bool step(const InodePtr& inode);  // true: another step may be possible now
+    bool is_idle(const Inode& inode) const { return next_step(inode) == LeaseStep::idle; }
 
     // --- for operations
     bool counts(const Inode& inode) const;      // held for the whole file, and its time is not over
@@ -67,13 +71,8 @@ public:
     void return_lease(const InodePtr& inode);  // gives it back when all changes are flushed
     // A call waits for the file: its entries in the name log must not wait for the batch timer.
     void hurry_log(const Inode& inode);
-    void advance(const InodePtr& inode);
     // Flushes idle shared files and returns their leases, so that a crash here delays nobody.
     void tick();
-
-    // --- for the flusher
-    void acquire(const InodePtr& inode);
-    void on_released(const InodePtr& inode, bool given_back);
 
     // --- what the session tells
     // Calls `obey` at once, unless a busy writer has only just received this lease.
@@ -95,6 +94,8 @@ public:
     uint64_t files_lost() const { return files_lost_; }
 
 private:
+    LeaseStep next_step(const Inode& inode) const;
+    void acquire(const InodePtr& inode);
     void queue(const InodePtr& inode, LeaseWaiter waiter);
     bool may_show(const Inode& inode) const;
     void on_acquired(const InodePtr& inode, uint64_t returns_then, const MetaAnswer& answer);
@@ -102,7 +103,6 @@ private:
     void fail(const InodePtr& inode);
     void end_reclaim(const InodePtr& inode, const wire::MetaReplyT& grant);
     bool append_again(const InodePtr& inode, const wire::MetaReplyT& grant);
-    void give_back(const InodePtr& inode);
     void on_flush_recall(const InodePtr& inode, uint64_t number);
     void show(const Inode& inode, uint64_t look);
     void acknowledge(InodeId ino, uint64_t number, wire::RecallKind kind);
@@ -113,6 +113,7 @@ private:
     ChunkClient& chunks_;
     Inodes& inodes_;
     Flusher& flusher_;
+    const Advance& advance_;
     const LeaseEvents events_;
     uint64_t files_lost_ = 0;  // with a lease that was given away
 };

@@ -3,9 +3,6 @@
 
 #include <cstring>
 
-#include "client/inode/admission.h"
-#include "common/base/log.h"
-
 namespace lumeofs::client {
 namespace {
 
@@ -22,7 +19,9 @@ bool can_await_sweep(const Inode& inode) {
            !inode.pages.has_writes();
 }
 
-BatchFacts batch_facts_of(const Inode& inode, bool is_due) {
+}  // namespace
+
+BatchFacts PageBatches::facts_of(const Inode& inode, bool is_due) {
     if (!has_page_batch(inode)) return {.is_buffered = false};
     const WriteBuffer& buffer = inode.unwritten.buffer();
     BatchFacts facts{.is_due = is_due,
@@ -36,32 +35,9 @@ BatchFacts batch_facts_of(const Inode& inode, bool is_due) {
     return facts;
 }
 
-}  // namespace
-
 uint64_t PageBatches::charged_memory(const Inode& inode) {
     const bool is_exempt = inode.page_batch.needs_sweep() && has_page_batch(inode);
     return is_exempt ? 0 : inode.unwritten.buffer().memory();
-}
-
-bool PageBatches::advance(const InodePtr& inode, bool is_due) {
-    PageBatch& batch = inode->page_batch;
-    const BatchFacts facts = batch_facts_of(*inode, is_due);
-    if (!facts.is_buffered || batch.base_serial() != inode->serial) batch.base_outdated();
-    switch (batch.next_step(facts)) {
-        case BatchStep::none: return false;
-        case BatchStep::wait: break;
-        case BatchStep::sweep: events_.sweep(inode); break;
-        case BatchStep::allocate:
-            batch.allocation_sent();
-            events_.allocate(inode);
-            break;
-        case BatchStep::read_base: read_base(inode, facts.gapped); break;
-        case BatchStep::send:
-            events_.send(inode, inode->unwritten.take_joined(batch.take_base()));
-            break;
-        case BatchStep::fail: fail(inode); break;
-    }
-    return true;
 }
 
 void PageBatches::read_base(const InodePtr& inode, DataRange span) {
@@ -74,11 +50,12 @@ void PageBatches::read_base(const InodePtr& inode, DataRange span) {
         const bool is_valid = is_current();
         inode->page_batch.base_answered(is_valid && bytes ? PageBatch::Piece{span.offset, *bytes}
                                                           : PageBatch::Piece{});
-        if (is_valid && !bytes) {
-            if (bytes.code() != Errc::noent) return fail(inode);
+        if (is_valid && bytes.code() == Errc::noent) {
             inode->void_data();  // a copy has replaced the chunk
+        } else if (is_valid && !bytes) {
+            inode->page_batch.write_failed();
         }
-        events_.resume(inode);
+        advance_(inode);
     };
     // A read can end at once, and the caller must not be reentered.
     const auto done = [=, this](const Result<Buffer>& bytes) {
@@ -91,16 +68,8 @@ void PageBatches::read_base(const InodePtr& inode, DataRange span) {
     done(hole);
 }
 
-void PageBatches::on_write_failed(const InodePtr& inode) {
-    if (inode->page_batch.last_page() > inode->unwritten.committed()) fail(inode);
-}
-
-void PageBatches::fail(const InodePtr& inode) {
-    if (inode->is_lost() || !inode->page_batch.write_failed()) return;
-    LFS_LOG(error,
-            "mapped pages of the locked inode {} could not be written: its handles fail",
-            inode->ino.to_string());
-    loop_.post(unless_lost(inode, [this, inode] { events_.abandon(inode); }));
+void PageBatches::on_write_failed(Inode& inode) {
+    if (inode.page_batch.last_page() > inode.unwritten.committed()) inode.page_batch.write_failed();
 }
 
 }  // namespace lumeofs::client

@@ -9,9 +9,7 @@
 // the file's handles fail, because later stores may depend on it. single-thread: the loop.
 #pragma once
 
-#include <functional>
-
-#include "client/inode/inode.h"
+#include "client/coherence/advance.h"
 #include "client/rpc/chunk_client.h"
 #include "common/env/own_loop.h"
 
@@ -19,32 +17,21 @@ namespace lumeofs::client {
 
 class PageBatches {
 public:
-    using Event = std::function<void(const InodePtr&)>;
-    struct Events {
-        Event sweep;
-        Event abandon;
-        Event allocate;  // the first chunk
-        Event resume;    // call advance() again
-        std::function<void(const InodePtr&, const WriteBuffer::Piece&)> send;
-    };
+    PageBatches(OwnLoop& loop, ChunkClient& chunks, const Advance& advance)
+        : loop_(loop), chunks_(chunks), advance_(advance) {}
 
-    PageBatches(OwnLoop& loop, ChunkClient& chunks, Events events)
-        : loop_(loop), chunks_(chunks), events_(std::move(events)) {}
-
-    // Requires: the write lease. False: there is no batch, so pieces may be sent separately.
-    bool advance(const InodePtr& inode, bool is_due);
-    void on_write_failed(const InodePtr& inode);  // of any data of the file
-    void fail(const InodePtr& inode);
+    // For PageBatch::next_step(), which Flusher carries out. Requires: the write lease.
+    static BatchFacts facts_of(const Inode& inode, bool is_due);
+    void read_base(const InodePtr& inode, DataRange span);
+    static void on_write_failed(Inode& inode);  // of any data of the file
 
     // The buffer's share of the write-back limit. A sweep must not wait for its own pages.
     static uint64_t charged_memory(const Inode& inode);
 
 private:
-    void read_base(const InodePtr& inode, DataRange span);
-
     OwnLoop& loop_;
     ChunkClient& chunks_;
-    const Events events_;
+    const Advance& advance_;
 };
 
 }  // namespace lumeofs::client

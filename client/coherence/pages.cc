@@ -6,6 +6,7 @@
 
 #include "client/inode/admission.h"
 #include "client/rpc/convert.h"
+#include "common/base/log.h"
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
@@ -70,14 +71,14 @@ void Pages::read(const InodePtr& inode,
         });
     };
     inode->pages.request_queued({range, go, caller.fate});
-    advance(inode);
+    advance_(inode);
 }
 
 // A plain write is never held for a sweep: its last page may be locked, or not.
 void Pages::begin_write(const InodePtr& inode, StatusDone go) {
     if (inode->pages.is_covered()) return go(Status());
     inode->pages.request_queued({{}, std::move(go), {}, true});
-    advance(inode);
+    advance_(inode);
 }
 
 // The kernel keeps this page locked during the request if it was not valid, and no other one.
@@ -213,7 +214,18 @@ PageFacts Pages::facts_of(const Inode& inode) const {
     return facts;
 }
 
-void Pages::advance(const InodePtr& inode) {
+void Pages::step(const InodePtr& inode, bool needs_sweep) {
+    if (inode->page_batch.take_failure()) {
+        const auto fail = [this, inode] {
+            LFS_LOG(error,
+                    "mapped pages of the locked inode {} could not be written: its handles fail",
+                    inode->ino.to_string());
+            abandon(inode);
+        };
+        loop_.post(unless_lost(inode, fail));  // a caller may still be using the lease
+    }
+    if (needs_sweep) give_up(inode);
+    if (inode->pages.queued().empty()) return;  // the usual case needs no facts
     switch (inode->pages.next_step(facts_of(*inode))) {
         case PageStep::wait: return;
         case PageStep::serve: return serve_queued(inode->pages);
@@ -243,7 +255,7 @@ void Pages::ask_shared(const InodePtr& inode) {
         const bool is_void =
             answer.status.is_ok() && !inode->pages.accepts_grant(answer.reply.grant_number);
         if (is_void || ends != read_lease_ends_ || inode->opens.has_mappers())
-            return advance(inode);
+            return advance_(inode);
         granted(inode, Cover::shared, answer.status);
     });
 }
@@ -257,7 +269,7 @@ void Pages::serve_unleased(const InodePtr& inode) {
         pages.version_answered();
         if (pages.is_covered() || pages.has_sweep() ||
             !pages.may_serve_unleased(inode->page_facts()))
-            return advance(inode);
+            return advance_(inode);
         const Result<Attr> attr = attr_of(answer);
         if (!attr) return serve_queued(pages, attr.status());
         pages.served_unleased(attr->data_version);
@@ -398,7 +410,7 @@ void Pages::abandon(const InodePtr& inode) {
 void Pages::end_batch(const InodePtr& inode) {
     if (!inode->page_batch.pages_complete()) return;
     flusher_.account(inode);
-    flusher_.pump(inode);
+    advance_(inode);
 }
 
 void Pages::tick() {
@@ -410,7 +422,7 @@ void Pages::tick() {
     if (meta_.cluster_stop() == 0) return;
     // Reads that came before the news of the stop are waiting for the write lease.
     for (const auto& [ino, inode] : Inodes::Table(inodes_.all())) {
-        if (inode->pages.is_lease_requested() && !inode->pages.queued().empty()) advance(inode);
+        if (inode->pages.is_lease_requested() && !inode->pages.queued().empty()) advance_(inode);
     }
 }
 
@@ -445,7 +457,7 @@ void Pages::when_fresh(Task go) {
 
 void Pages::hold_reads(bool holds) {
     if (std::exchange(holds_reads_, holds) == holds || holds) return;
-    for (const auto& [ino, inode] : Inodes::Table(inodes_.all())) advance(inode);
+    for (const auto& [ino, inode] : Inodes::Table(inodes_.all())) advance_(inode);
 }
 
 bool Pages::give_up(const InodePtr& inode) {
@@ -501,8 +513,7 @@ void Pages::sweep(const InodePtr& inode, Nanos patience) {
             for (const Task& go : std::exchange(wait_for_fresh_, {})) go();
         }
         inode->opens.operation_ended();
-        leases_.advance(inode);
-        advance(inode);
+        advance_(inode);
     };
     // Older kernels, 6.1 among them, drop a page without waiting for its write-back. That may be
     // waiting for the buffer which the batch holds.

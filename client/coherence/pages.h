@@ -39,8 +39,21 @@ namespace lumeofs::client {
 
 class Pages {
 public:
-    Pages(OwnLoop& loop, MetaClient& meta, Inodes& inodes, Leases& leases, Flusher& flusher)
-        : loop_(loop), meta_(meta), inodes_(inodes), leases_(leases), flusher_(flusher) {}
+    Pages(OwnLoop& loop,
+          MetaClient& meta,
+          Inodes& inodes,
+          Leases& leases,
+          Flusher& flusher,
+          const Advance& advance)
+        : loop_(loop),
+          meta_(meta),
+          inodes_(inodes),
+          leases_(leases),
+          flusher_(flusher),
+          advance_(advance) {}
+
+    // For Mount::advance(). `needs_sweep`: the write-back waits for the mapped pages.
+    void step(const InodePtr& inode, bool needs_sweep);
 
     void set_kernel(ForgetPages sweep, ForgetPages drop) {
         forget_ = std::move(sweep);
@@ -138,7 +151,6 @@ private:
     DataRange last_partial_page(DataRange write) const;
     bool is_alone(const Inode& inode) const;
     PageFacts facts_of(const Inode& inode) const;
-    void advance(const InodePtr& inode);
     void ask_write(const InodePtr& inode);
     void ask_shared(const InodePtr& inode);
     void serve_unleased(const InodePtr& inode);
@@ -155,6 +167,7 @@ private:
     Inodes& inodes_;
     Leases& leases_;
     Flusher& flusher_;
+    const Advance& advance_;
     ForgetPages forget_, drop_;
     RaiseSize raise_;
     uint64_t page_bytes_ = kBlockSize;

@@ -14,8 +14,7 @@ WriteBackFacts Inode::write_back_facts() const {
     using State = WriteBackFacts::Lease;
     WriteBackFacts facts;
     facts.is_halted = is_lost() || lease.releasing() || page_batch.has_failed();
-    facts.lease = lease.forgotten()   ? State::forgotten
-                  : !lease.writes()   ? State::none
+    facts.lease = !lease.writes()     ? State::none
                   : lease.returning() ? State::returning
                                       : State::held;
     facts.is_exclusive = lease.is_exclusive();

@@ -69,7 +69,7 @@ struct Inode {
         return dirty() || unwritten.committing() || (held && held->ends_with_commit());
     }
     // Its lease is about to change, or an operation counts on it: nobody else may touch it. All
-    // work that makes it busy ends in Leases::advance().
+    // work that makes it busy ends in an Advance.
     bool busy() const { return lease.busy() || lease.is_exclusive() || unwritten.committing(); }
     // Its writer has lost data that it may have closed. While it is dirty, that writer is here.
     bool lacks_data() const { return (shown().flags & InodeFlags::kDataPending) != 0; }

@@ -9,14 +9,14 @@ namespace lumeofs::client {
 
 PageStep KernelPages::next_step(const PageFacts& facts) const {
     using enum PageStep;
-    if (queued_.empty() || phase_ > Phase::due) return wait;
+    if (queued_.empty() || phase_ > Phase::due || is_running_waiters_) return wait;
     const bool has_write = std::ranges::any_of(queued_, &Request::is_write);
     if (has_write && is_revoked_) return wait;
     if (is_covered() || facts.is_lost) return serve;
     if (facts.are_reads_paused && !has_write) return wait;
     if (facts.lease_suffices) return use_file_lease;
     if (facts.is_cluster_stopped && may_serve_unleased(facts)) return serve_unleased;
-    if (is_lease_requested_) return wait;
+    if (is_lease_requested_ || is_version_requested_) return wait;
     return facts.has_mappers ? request_write : request_shared;
 }
 
@@ -112,6 +112,7 @@ void KernelPages::invalidation_sent() {
 std::vector<Task> KernelPages::sweep_ended() {
     cover_ = Cover::none;
     phase_ = Phase::serving;
+    is_running_waiters_ = true;
     valid_end_ = 0;
     unleased_version_.reset();
     bypasses_.clear();

@@ -5,10 +5,10 @@
 // A read into the page cache, or a write through it, is queued until a lease *covers* the pages. A
 // *sweep* invalidates them before that lease ends:
 //
-//   serving --sweep_requested--> due --sweep_began--> draining --invalidation_sent--> invalidating
-//      ^                                                 ^                                |
-//      |                                                 +----------sweep_repeated--------+
-//      +--------------------------------sweep_ended---------------------------------------+
+//   serving       sweep_requested    -> due
+//   due           sweep_began        -> draining: reads in progress end
+//   draining      invalidation_sent  -> invalidating
+//   invalidating  sweep_ended        -> serving, without a cover; sweep_repeated -> draining
 //
 // Requests are still served while a sweep is due, so that a program can use a page that it has just
 // fetched. From then on they are queued. Pure; guarded by its inode.
@@ -105,7 +105,9 @@ public:
     bool lease_decided(Cover cover, Nanos now);
     void shared_recalled(uint64_t last_grant);
     void lease_revoked() { is_revoked_ = true; }
-    bool version_requested() { return !std::exchange(is_version_requested_, true); }
+    bool version_requested() {
+        return !std::exchange(is_version_requested_, true);
+    }  // false: twice
     void version_answered() { is_version_requested_ = false; }
     void served_unleased(uint64_t data_version) { unleased_version_ = data_version; }
     void version_leased(uint64_t data_version);  // the file has it under a write lease
@@ -119,7 +121,8 @@ public:
     void invalidation_sent();
     void sweep_repeated() { phase_ = Phase::draining; }  // requests had to be served meanwhile
     std::vector<Task> sweep_ended();                     // returns its waiters
-    void sweep_waiters_ran() { is_revoked_ = false; }
+    // Until then no request is served, because a waiter may be about to return the lease.
+    void sweep_waiters_ran() { is_revoked_ = is_running_waiters_ = false; }
 
     // --- state
     Cover cover() const { return cover_; }
@@ -153,6 +156,7 @@ private:
     Cover cover_ = Cover::none;
     Phase phase_ = Phase::serving;
     bool is_revoked_ = false;
+    bool is_running_waiters_ = false;
     bool is_lease_requested_ = false;
     bool is_version_requested_ = false;
     bool has_stores_ = false;

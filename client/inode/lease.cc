@@ -11,13 +11,14 @@ LeaseStep Lease::next_step(const LeaseFacts& facts) const {
     using enum LeaseStep;
     const LeaseStep request_or_wait = may_request(facts) ? request : wait;
     if (lost_) return fail_waiters;
+    if (is_running_waiter_) return wait;
     if (reclaiming()) return request_or_wait;
     if (releasing()) return wait;
     // An exclusive operation may be waiting for a flush, which needs the lease.
     if (is_exclusive()) return forgotten() ? request_or_wait : wait;
     if (returning() && !facts.needs_commit) return send_return;
     if (forgotten()) return request_or_wait;
-    if (returning()) return flush;
+    if (returning()) return wait;  // for the last commit
     if (waiters_.empty()) return idle;
     if (!writes()) return request_or_wait;
     if (!span_.contains(waiters_.front().span)) return begin_return;
@@ -86,6 +87,7 @@ void Lease::reclaim_began(Reclaim scope) {
 StatusDone Lease::take_next_waiter() {
     LeaseWaiter waiter = std::move(waiters_.front());
     waiters_.pop_front();
+    is_running_waiter_ = true;
     if (waiter.exclusive) exclusive_ = Exclusive::preparing;
     return std::move(waiter.run);
 }

@@ -55,7 +55,6 @@ enum class LeaseStep : uint8_t {
     wait,
     fail_waiters,  // the file is lost
     request,       // the write lease
-    flush,         // the last commit ends the lease
     send_return,
     begin_return,  // the lease does not cover the next operation
     run_waiter,
@@ -73,7 +72,6 @@ class Lease {
 public:
     // --- decisions
     LeaseStep next_step(const LeaseFacts& facts) const;
-    bool may_request(const LeaseFacts& facts) const;
     // `returns_then`: returns() at the time of the request.
     bool accepts_grant(uint64_t number, uint64_t returns_then) const {
         return !lost_ && number > last_recalled_grant_ && returns_then == returns_;
@@ -109,6 +107,8 @@ public:
     // --- events of operations
     void operation_queued(LeaseWaiter waiter) { waiters_.push_back(std::move(waiter)); }
     StatusDone take_next_waiter();  // an exclusive one has the file from now on
+    // Until then the lease takes no step, so that a long queue does not recurse.
+    void waiter_returned() { is_running_waiter_ = false; }
     std::list<LeaseWaiter> take_waiters() { return std::exchange(waiters_, {}); }
     void exclusive_flushed() { exclusive_ = Exclusive::running; }
     void resize_sent() { exclusive_ = Exclusive::resizing; }
@@ -160,6 +160,8 @@ private:
         resizing,  // the leader is setting the size
     };
 
+    bool may_request(const LeaseFacts& facts) const;
+
     Phase phase_ = Phase::none;
     Standing standing_ = Standing::confirmed;
     Exclusive exclusive_ = Exclusive::none;
@@ -168,6 +170,7 @@ private:
     bool shared_ = false;
     bool lost_ = false;
     bool is_requested_ = false;
+    bool is_running_waiter_ = false;
     bool is_revoked_ = false;  // the leader waits for the return
     int unanswered_returns_ = 0;
     uint64_t returns_ = 0;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // PageBatch: the mapped pages of one file that must reach the cluster in one write, as a state
-// machine. PageBatches reports the events, and states the rule (coherence/page_batches.h).
+// machine. Flusher carries out next_step(). coherence/page_batches.h states the rule.
 // The *base* is the chunk's present data, which fills the gaps between the pages.
 // Pure; guarded by its inode.
 #pragma once
@@ -74,21 +74,29 @@ public:
         allocations_ = 0;
         return std::exchange(base_, {});
     }
-    bool write_failed() { return !std::exchange(has_failed_, true); }  // false: no news
+    void write_failed() {
+        if (failure_ == Failure::none) failure_ = Failure::pending;
+    }
+    bool take_failure() {  // true once: the file's handles must fail
+        if (failure_ != Failure::pending) return false;
+        failure_ = Failure::handled;
+        return true;
+    }
 
     // --- state
     uint64_t last_page() const { return last_page_; }  // the number of its change
     bool needs_sweep() const { return needs_sweep_; }
     uint64_t base_serial() const { return base_serial_; }  // Inode::serial when it was requested
-    bool has_failed() const { return has_failed_; }        // nothing more may be written
+    bool has_failed() const { return failure_ != Failure::none; }  // nothing more may be written
 
 private:
+    enum class Failure : uint8_t { none, pending, handled };
     static constexpr int kAllocationsMax = 8;
 
     uint64_t last_page_ = 0;
     bool needs_sweep_ = false;
     bool is_reading_ = false;
-    bool has_failed_ = false;
+    Failure failure_ = Failure::none;
     int allocations_ = 0;
     Piece base_;
     uint64_t base_serial_ = 0;

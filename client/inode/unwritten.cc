@@ -27,7 +27,6 @@ WriteBackStep Unwritten::next_step(const WriteBackFacts& facts) const {
     if (!dirty() && is_awaited()) return finish_jobs;
 
     if (!facts.leases_count || facts.lease == State::none) return wait;
-    if (facts.lease == State::forgotten) return take_lease;
 
     const auto after_commit = [this](WriteBackStep step) { return committing() ? wait : step; };
     if (facts.has_unused_chunks) return after_commit(return_chunks);

@@ -41,7 +41,7 @@ enum class PendingMark : uint8_t {
 
 // The state of the lease, the file and the mount on which a step depends.
 struct WriteBackFacts {
-    enum class Lease : uint8_t { none, forgotten, held, returning };
+    enum class Lease : uint8_t { none, held, returning };
 
     bool is_halted = false;     // the file is lost, or a commit is returning its lease
     bool leases_count = true;   // those of the session
@@ -68,7 +68,6 @@ enum class WriteBackStep : uint8_t {
     wait,
     stay_inline,    // give up the move to a chunk
     finish_jobs,    // nothing is left to write
-    take_lease,     // again
     return_chunks,  // of a refused move
     send_inline,
     announce,     // overwrites (A5)

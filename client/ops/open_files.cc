@@ -40,7 +40,8 @@ OpenFiles::OpenFiles(Loop& loop,
                      Leases& leases,
                      Attributes& attributes,
                      Locks& locks,
-                     Pages& pages)
+                     Pages& pages,
+                     const Advance& advance)
     : loop_(loop),
       meta_(meta),
       names_(names),
@@ -51,6 +52,7 @@ OpenFiles::OpenFiles(Loop& loop,
       attributes_(attributes),
       locks_(locks),
       pages_(pages),
+      advance_(advance),
       timer_(loop) {
     inodes_.on_evicted = [this](const InodePtr& inode) { linger(inode); };
 }
@@ -110,7 +112,7 @@ void OpenFiles::open_ahead(const std::vector<InodeId>& files) {
             if (answer.tries > 1) inode->opens.open_in_doubt();
             inode->opens.operation_ended();
             inode->opens.request_answered();
-            leases_.advance(inode);
+            advance_(inode);
         }
     });
 }
@@ -139,7 +141,7 @@ void OpenFiles::send_reopen(const InodePtr& inode, OpenUse use, const StatusDone
             locks_.opened(inode->ino, answer.reply);
         }
         inode->opens.request_answered();
-        leases_.advance(inode);
+        advance_(inode);
     });
 }
 
@@ -177,7 +179,7 @@ void OpenFiles::make_known(const InodePtr& inode, uint32_t flags, StatusDone don
             done(answer.status.is_ok() && !is_own ? check_complete(answer.reply, flags)
                                                   : answer.status);
             inode->opens.request_answered();
-            leases_.advance(inode);
+            advance_(inode);
         });
     });
 }

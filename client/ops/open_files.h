@@ -36,7 +36,8 @@ public:
               Leases& leases,
               Attributes& attributes,
               Locks& locks,
-              Pages& pages);
+              Pages& pages,
+              const Advance& advance);
 
     void create(const Caller& caller,
                 InodeId parent,
@@ -106,6 +107,7 @@ private:
     Attributes& attributes_;
     Locks& locks_;
     Pages& pages_;
+    const Advance& advance_;
     SizeWatch sizes_{loop_, names_, inodes_, pages_};
     CloseReports closes_{loop_, meta_, names_.log()};
     Nanos no_batches_until_ = 0;  // the leader has refused one

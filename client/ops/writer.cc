@@ -28,12 +28,15 @@ Done<uint64_t> Writer::track_pages(const HandlePtr& file, Way way, Done<uint64_t
         done = pages_.track_write_back(inode, std::move(done));
         return [this, file, done = std::move(done)](const Result<uint64_t>& written) {
             if (!written) losses_.lose_data(*file->inode, written.code(), file->id);
-            if (!written && batches_pages(*file->inode)) flusher_.page_batches().fail(file->inode);
+            if (!written && batches_pages(*file->inode)) {
+                file->inode->page_batch.write_failed();
+                advance_(file->inode);
+            }
             done(written);
         };
     }
     inode->pages.write_began();
-    if (inode->page_batch.needs_sweep()) flusher_.pump(inode);
+    if (inode->page_batch.needs_sweep()) advance_(inode);
     return [inode, done = std::move(done)](const Result<uint64_t>& written) {
         inode->pages.write_ended();
         done(written);
@@ -180,7 +183,7 @@ void Writer::accept(const Caller& caller,
     leases_.note_write(*inode, size);
     if (is_through) return write_through(caller, file, job, done);
     done(size);
-    flusher_.pump(inode);  // full pieces go out at once
+    advance_(inode);  // full pieces go out at once
     quotas_.commit_if_due(inode);
 }
 

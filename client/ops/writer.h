@@ -40,7 +40,8 @@ public:
            Quotas& quotas,
            const Locks& locks,
            const LostLocks& lost_locks,
-           Losses& losses)
+           Losses& losses,
+           const Advance& advance)
         : meta_(meta),
           leases_(leases),
           flusher_(flusher),
@@ -49,7 +50,8 @@ public:
           quotas_(quotas),
           locks_(locks),
           lost_locks_(lost_locks),
-          losses_(losses) {}
+          losses_(losses),
+          advance_(advance) {}
 
     // As write(), for a request that may have gone through the kernel's pages.
     void submit(const Caller& caller,
@@ -100,6 +102,7 @@ private:
     const Locks& locks_;
     const LostLocks& lost_locks_;
     Losses& losses_;
+    const Advance& advance_;
 };
 
 }  // namespace lumeofs::client

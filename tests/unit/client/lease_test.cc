@@ -36,6 +36,7 @@ const Event kReclaimAll = [](Lease& lease) { lease.reclaim_began(Reclaim::all); 
 const Event kExclusive = [](Lease& lease) {
     queued(true)(lease);
     lease.take_next_waiter();
+    lease.waiter_returned();
 };
 
 Lease after(const Events& events) {
@@ -64,15 +65,19 @@ TEST_CASE("the lease has one next step in each state") {
         {{kQueue, &Lease::return_sent, &Lease::return_answered}, {}, request},
         {{kQueue, kWrite}, {}, run_waiter},
         {{kQueue, kWrite}, {.is_session_valid = false}, wait},
+        {{kQueue, kQueue, kWrite, &Lease::take_next_waiter}, {}, wait},
+        {{kQueue, kQueue, kWrite, &Lease::take_next_waiter, &Lease::waiter_returned},
+         {},
+         run_waiter},
         {{kPartial, queued(false, {3, 3})}, {}, run_waiter},
         {{kPartial, queued(false, {3, 4})}, {}, begin_return},
         {{kPartial, kQueue}, {}, begin_return},
 
         {{kReturn}, {}, idle},
         {{kWrite, kReturn, kQueue}, {}, send_return},
-        {{kWrite, kReturn, kQueue}, kDirty, flush},
+        {{kWrite, kReturn, kQueue}, kDirty, wait},
         {{kWrite, kReturn, kLastCommit}, {}, wait},
-        {{kWrite, kReturn, kLastCommit, &Lease::commit_refused}, kDirty, flush},
+        {{kWrite, kReturn, kLastCommit, &Lease::commit_refused}, {}, send_return},
         {{kWrite, kReturn, kLastCommit, &Lease::ended}, {}, idle},
 
         {{kWrite, kExclusive, kQueue}, {}, wait},
@@ -85,7 +90,7 @@ TEST_CASE("the lease has one next step in each state") {
         {{kWrite, kExclusive, kForget}, kDirty, request},
         {{kWrite, kReturn, kForget}, {}, send_return},
         {{kWrite, kReturn, kLastCommit, kForget}, kDirty, request},
-        {{kWrite, kReturn, kLastCommit, kForget, kWrite}, kDirty, flush},
+        {{kWrite, kReturn, kLastCommit, kForget, kWrite}, kDirty, wait},
 
         {{kWrite, kReclaim}, kDirty, request},
         {{kWrite, kReturn, kReclaim}, {}, request},

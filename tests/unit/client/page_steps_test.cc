@@ -69,6 +69,7 @@ TEST_CASE("the kernel's pages have one next step in each state") {
         {{kGrant, kDue, kDrain, kDue, kRead}, {}, wait},
         {{kGrant, kDue, kDrain, kInvalidate, kRead}, {.is_lost = true}, wait},
         {{kGrant, kDue, kDrain, kInvalidate, &KernelPages::sweep_repeated, kRead}, {}, wait},
+        {{kGrant, kDue, kDrain, kInvalidate, kRead, kEnd}, {.lease_suffices = true}, wait},
         {{kGrant, kDue, kDrain, kInvalidate, kRead, kEnd, kWaitersRan}, {}, request_shared},
 
         {{kGrant, kRevoke, kDue, kRead}, {}, serve},
@@ -78,6 +79,7 @@ TEST_CASE("the kernel's pages have one next step in each state") {
         {{kGrant, kRevoke, kDue, kDrain, kWrite, kEnd, kWaitersRan}, kMapped, request_write},
 
         {{kRead, kRequest}, kStopped, serve_unleased},
+        {{kRead, &KernelPages::version_requested}, kMapped, wait},
         {{kWrite}, kStopped, request_write},
         {{kStore, kRead}, kStopped, request_write},
         {{&KernelPages::stores_inherited, kRead}, kStopped, request_write},
@@ -148,6 +150,16 @@ TEST_CASE("a page batch has one next step in each state") {
         CAPTURE(row);
         CHECK(after(table[row].events).next_step(table[row].facts) == table[row].step);
     }
+}
+
+TEST_CASE("the failure of a page batch is final, and is handled once") {
+    PageBatch batch;
+    CHECK_FALSE(batch.take_failure());
+    batch.write_failed();
+    CHECK(batch.take_failure());
+    batch.write_failed();
+    CHECK_FALSE(batch.take_failure());
+    CHECK(batch.has_failed());
 }
 
 }  // namespace

@@ -57,8 +57,6 @@ TEST_CASE("the write-back has one next step in each state") {
         {{kWrite, kFlush}, {.is_halted = true}, wait},
         {{kWrite, kFlush}, {.leases_count = false}, wait},
         {{kWrite, kFlush}, {.lease = State::none}, wait},
-        {{kWrite}, {.lease = State::forgotten}, take_lease},
-        {{kWrite}, {.leases_count = false, .lease = State::forgotten}, wait},
         {{kTouch, kFlush, kCommit, kConfirm}, {.lease = State::none}, finish_jobs},
         {{kWrite, kFlush, &Unwritten::discard}, {.leases_count = false}, finish_jobs},
 
