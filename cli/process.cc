@@ -35,13 +35,14 @@ Status failed(const std::string& what, int error) {
     return Status(Errc::io, what + ": " + std::strerror(error));
 }
 
-// posix_spawn returns when the child has let go of our memory, which is a moment before the
-// kernel shows the new program's arguments: `running_pid` must not take it for a stranger then.
+// posix_spawn returns early in the child's exec. The kernel then still shows our arguments, and
+// next none: `running_pid` must not take it for a stranger meanwhile.
 void await_arguments(pid_t pid) {
     const std::string file = "/proc/" + std::to_string(pid) + "/cmdline";
-    for (const Nanos end = time_now() + kSecond; time_now() < end;) {
+    const auto own = read_whole_file("/proc/self/cmdline");
+    for (const Nanos end = time_now() + kSecond; own && time_now() < end;) {
         auto text = read_whole_file(file);
-        if (!text || !text->empty()) return;
+        if (!text || (!text->empty() && *text != *own) || !is_alive(pid)) return;
         sched_yield();
     }
 }
