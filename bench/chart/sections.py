@@ -43,6 +43,7 @@ RIG_FIGURES = {
     "untar": "Extract a tar archive",
     "cold read": "Read small files, cold",
     "mean of the programs": "Mean of the programs",
+    "mean of the services": "Mean of the services",
 }
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from statistics import geometric_mean, median
 from typing import NamedTuple
 
-from .results import Result
+from .results import JOB_GROUPS, Result
 
 
 class Mean(NamedTuple):
@@ -15,7 +15,7 @@ class Mean(NamedTuple):
 
 
 def means(results: Sequence[Result], labels: Sequence[str], reference: str) -> Iterator[Mean]:
-    """The mean of all workloads, and then those of the group "programs" and of the others.
+    """The mean of all workloads, and then those of the programs, the services and the others.
 
     A workload counts if every target finished it, unless it is a _remount one that repeats a
     _cold one.
@@ -28,7 +28,10 @@ def means(results: Sequence[Result], labels: Sequence[str], reference: str) -> I
             values[result["w"]][result["label"]].append(result["value"])
     finished = {name for name, by_label in values.items() if by_label.keys() >= set(labels)}
     distinct = finished - {one.replace("_cold", "_remount") for one in finished if "_cold" in one}
-    programs = distinct & {result["w"] for result in results if result.get("group") == "programs"}
+    parts: dict[str, set[str]] = {noun: set() for noun in (*JOB_GROUPS, "others")}
+    for result in results:
+        if result["w"] in distinct:
+            parts.get(result.get("group", ""), parts["others"]).add(result["w"])
 
     def ratio(name: str, label: str) -> float:
         return median(values[name][label]) / median(values[name][reference])
@@ -39,6 +42,4 @@ def means(results: Sequence[Result], labels: Sequence[str], reference: str) -> I
 
     if distinct:
         yield mean(distinct, "workloads")
-    if programs and programs != distinct:
-        yield mean(programs, "programs")
-        yield mean(distinct - programs, "others")
+    yield from (mean(names, noun) for noun, names in parts.items() if names and names != distinct)

@@ -6,6 +6,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NotRequired, TypedDict, cast
 
+JOB_GROUPS = ("programs", "services")  # fsbench runs the other groups
+
 
 class Result(TypedDict):
     label: str

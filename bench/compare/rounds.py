@@ -7,18 +7,25 @@ import shlex
 import subprocess
 import sys
 import time
+from collections import ChainMap
 from collections.abc import Iterator
 from contextlib import ExitStack
 from typing import NamedTuple
 
 from ..prerequisites import BUILD_BIN, build, require_packages
-from ..programs.catalog import PACKAGES
+from ..programs import catalog, services
 from .machine import MachineLock, wait_until_idle
-from .results import read_results
+from .results import JOB_GROUPS, read_results
 from .targets import Target, check_targets, name_of, open_target
 
-GROUPS = ("meta", "small", "data", "real", "existing", "programs")
+GROUPS = ("meta", "small", "data", "real", "existing", *JOB_GROUPS)
 PROGRAM_FILES, QUICK_PROGRAM_FILES = 2000, 300
+QUICK_SERVICE_MIB, QUICK_SERVICE_SECONDS = 96, 1
+PACKAGES = {
+    "real": {"git": "git", "tar": "tar"},
+    "programs": catalog.PACKAGES,
+    "services": services.PACKAGES,
+}
 
 
 class Run(NamedTuple):
@@ -50,9 +57,12 @@ def pending_runs(options: argparse.Namespace) -> Iterator[Run]:
 
 
 def group_command(options: argparse.Namespace, run: Run, target: Target) -> list[str]:
-    if run.group == "programs":
+    if run.group in JOB_GROUPS:
         files = options.program_files or (QUICK_PROGRAM_FILES if options.quick else PROGRAM_FILES)
-        command = [sys.executable, "-P", "-m", "bench.compare.programs", "--files", str(files)]
+        mib = QUICK_SERVICE_MIB if options.quick else services.DEFAULT_MIB
+        seconds = QUICK_SERVICE_SECONDS if options.quick else services.DEFAULT_SECONDS
+        command = [sys.executable, "-P", "-m", "bench.compare.programs", "--group", run.group]
+        command += [f"--size={files if run.group == 'programs' else mib}", f"--seconds={seconds}"]
     else:
         command = [str(BUILD_BIN / "fsbench"), "--groups", run.group]
         command += (["--quick"] if options.quick else []) + shlex.split(options.fsbench)
@@ -87,11 +97,8 @@ def execute(options: argparse.Namespace, run: Run, target: Target) -> bool:
 def run_rounds(options: argparse.Namespace) -> None:
     check_targets(options)
     runs = list(pending_runs(options))
-    if any(run.group == "real" for run in runs):
-        require_packages({"git": "git", "tar": "tar"})
-    if any(run.group == "programs" for run in runs):
-        require_packages(PACKAGES)
-    if any(run.group != "programs" for run in runs):
+    require_packages(ChainMap(*(PACKAGES.get(run.group, {}) for run in runs)))
+    if any(run.group not in JOB_GROUPS for run in runs):
         build("fsbench")
     lock = MachineLock(options.lock, options.hold)
     with ExitStack() as stack:

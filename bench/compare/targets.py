@@ -26,7 +26,7 @@ class Target(NamedTuple):
     remount_command: str
 
 
-MOUNT_OPTIONS = "allow_other,idmap,nosuid,nodev"  # those of `lumeofs dev up`
+MOUNT_OPTIONS = "idmap,nosuid,nodev"  # with the rig's allow_other, those of `lumeofs dev up`
 DURABILITY = {
     "lumeofs":
         "3 replicas, TLS; close and fsync: disks of 3 chunkds; metadata: disks of 2 metads; "

@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from . import checks
 from .inputs import Inputs
+from .job import BaseJob
 
 PACKAGES = {name: name for name in ("git", "make", "rsync", "sqlite3", "unzip")}
 COPIER_PACKAGES = {name: name for name in ("cpio", "git", "rclone", "rsync", "unzip")}
@@ -18,15 +19,15 @@ class Program(NamedTuple):
     warm_up: str = ""  # runs after it
     unit: str = "files/s"
 
-    def operations(self, inputs: Inputs) -> int:
-        return inputs.commits if self.unit == "commits/s" else inputs.files
 
-
-class Job:
-    """One run of a program. The constructor prepares the target directory."""
+class Job(BaseJob):
+    """One run of a program."""
 
     def __init__(self, program: Program, inputs: Inputs, target: Path) -> None:
+        super().__init__()
         self.program, self.inputs, self.target = program, inputs, target
+        self.unit = program.unit
+        self.operations = inputs.commits if self.unit == "commits/s" else inputs.files
         self.output = ""
         inputs.shell(program.prepare, target)
 
@@ -93,3 +94,7 @@ GROUP = {
         unit="commits/s",
     ),
 }
+
+
+def program_jobs(top: Path, inputs: Inputs) -> dict[str, BaseJob]:
+    return {name: Job(program, inputs, top / name) for name, program in GROUP.items()}

@@ -6,6 +6,7 @@ import itertools
 import os
 import shutil
 import signal
+import sqlite3
 import statistics
 import subprocess
 import sys
@@ -46,7 +47,7 @@ PACKAGES = {
     "tc": "iproute2",
 }
 RUN_SECONDS_MAX = 1800
-RUN_ERRORS = (OSError, RuntimeError, subprocess.TimeoutExpired)
+RUN_ERRORS = (OSError, RuntimeError, sqlite3.Error, subprocess.TimeoutExpired)
 Settings = TypeVar("Settings", Hardware, Load, Software)
 
 

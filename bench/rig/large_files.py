@@ -13,6 +13,8 @@ from pathlib import Path
 
 from tests.support.cluster.processes import opened
 
+from ..prerequisites import require_packages
+from ..programs.services import PACKAGES, service_jobs
 from .figures import Figure, Task, latency_figures, repeating, timed
 from .payload import BLOCK, CREATE, DATA, MIB, page_aligned, write_durably
 from .system import REPLICAS
@@ -213,3 +215,9 @@ class LargeFiles(Workload):
             )
             yield from latency_figures(f"{state}: healthy write+fsync", writes)
             yield from latency_figures(f"{state}: healthy read", reads)
+
+    def services(self) -> Iterator[Figure]:
+        """PostgreSQL, SQLite, mixed reads and writes, and shared mappings, each on --mib MiB."""
+        require_packages(PACKAGES)
+        jobs = service_jobs(self.system.mounts[0], self.load.mib, self.load.seconds)
+        yield from self.run_jobs("services", jobs)

@@ -35,7 +35,7 @@ class LumeoFS(System):
         self.key = self.cluster.create_key("rig", "--root")
 
     def mount_command(self, path: Path) -> list[object]:
-        return self.cluster.mount_command(path, f"key_file={self.key}")
+        return self.cluster.mount_command(path, f"key_file={self.key},allow_other")
 
     def drain(self) -> None:
         for host, path in zip(self.rig.clients, self.mounts):

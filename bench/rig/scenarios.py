@@ -4,6 +4,7 @@
 from collections.abc import Callable, Iterator
 from typing import NamedTuple, TypeVar
 
+from ..programs.services import DEFAULT_MIB, DEFAULT_SECONDS
 from .figures import Figure
 from .large_files import LargeFiles
 from .settings import Hardware, Load
@@ -48,6 +49,9 @@ SCENARIOS = {
     "tree": scenario(SmallFiles, SmallFiles.tree, rtt_ms=2),
     "new-tree": scenario(SmallFiles, SmallFiles.new_tree, rtt_ms=2),
     "programs": scenario(SmallFiles, SmallFiles.programs, rtt_ms=2, files=300),
+    "services": scenario(
+        LargeFiles, LargeFiles.services, rtt_ms=2, mib=DEFAULT_MIB, seconds=DEFAULT_SECONDS
+    ),
     "round-trips": scenario(SmallFiles, SmallFiles.round_trips, rtt_ms=20, files=15),
     "sharing": scenario(Sharing, Sharing.sharing, clients=2, seconds=1.5),
     "many-readers": scenario(Sharing, Sharing.many_readers, clients=11, files=500),
@@ -64,6 +68,8 @@ def check_settings(name: str, hardware: Hardware, load: Load) -> None:
     has_streams = name in ("write", "read", "random-read", "random-write", "repair")
     if has_streams and load.mib < load.streams:
         raise ValueError(f"{name} needs at least 1 MiB per stream; increase --mib")
+    if name == "services" and not load.mib:
+        raise ValueError("services needs a positive --mib")
     if name == "sick-disk" and (load.mib < 2 * load.files or not hardware.disk_ms):
         raise ValueError("sick-disk needs a positive --disk-ms and at least 2 MiB per file")
     if name in ("sharing", "many-readers") and hardware.clients < 2:

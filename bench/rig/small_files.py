@@ -11,7 +11,7 @@ from pathlib import Path
 from tests.support.cluster.processes import run
 
 from ..prerequisites import require_packages
-from ..programs.catalog import GROUP, PACKAGES, Job
+from ..programs.catalog import PACKAGES, program_jobs
 from ..programs.inputs import Inputs
 from .figures import Figure, Task, timed
 from .payload import DATA, write_durably
@@ -19,15 +19,6 @@ from .workload import Workload
 
 
 class SmallFiles(Workload):
-    def measure_with_drain(self, task: Task) -> float:
-        """Includes the write-back of changes that the mount has acknowledged from memory."""
-
-        def work() -> None:
-            task()
-            self.system.drain()
-
-        return self.measure(work)
-
     def make_tree(self) -> Path:
         """A git repository with ten files in each directory. Half are larger than 4 KiB."""
         source, generator = self.rig.directory / "source", random.Random(1)
@@ -90,16 +81,7 @@ class SmallFiles(Workload):
         """Real programs: rsync, unzip, copytree, git checkout, make, grep, an import and SQLite."""
         require_packages(PACKAGES)
         inputs = Inputs(self.rig.directory / "inputs", self.load.files)
-        mount = self.system.mounts[0]
-        jobs = {name: Job(program, inputs, mount / name) for name, program in GROUP.items()}
-        self.system.make_cold()
-        rates = []
-        for name, job in jobs.items():
-            job.warm_up()
-            rates.append(job.program.operations(inputs) / self.measure_with_drain(job.run))
-            job.verify()
-            yield Figure(name, rates[-1], job.program.unit)
-        yield Figure("mean of the programs", statistics.geometric_mean(rates), "ops/s")
+        yield from self.run_jobs("programs", program_jobs(self.system.mounts[0], inputs))
 
     def round_trips(self) -> Iterator[Figure]:
         """Round trips per small file: its median latency divided by the round-trip time."""

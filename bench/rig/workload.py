@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs tasks on the limited hardware, and reports what the hardware did meanwhile."""
 
+import statistics
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from functools import partial
 
+from ..programs.job import BaseJob
 from .disk import DiskTotals
-from .figures import Task, timed
+from .figures import Figure, Task, timed
 from .settings import Load
 from .system import System
 
@@ -60,6 +62,27 @@ class Workload:
                 used = {name: value - before[name] for name, value in self.counters().items()}
                 parts = (f"{round(n, 1):g} {name}" for name, n in used.items() if n >= 0.05)
                 print(f"  ({', '.join(parts)})")
+
+    def measure_with_drain(self, task: Task) -> float:
+        """Includes the write-back of changes that the mount has acknowledged from memory."""
+
+        def work() -> None:
+            task()
+            self.system.drain()
+
+        return self.measure(work)
+
+    def run_jobs(self, group: str, jobs: Mapping[str, BaseJob]) -> Iterator[Figure]:
+        self.system.make_cold()
+        rates = []
+        for name, job in jobs.items():
+            with job:
+                job.warm_up()
+                seconds = self.measure_with_drain(job.run)
+                job.verify()
+            rates.append(job.operations / seconds)
+            yield Figure(name, rates[-1], job.unit)
+        yield Figure(f"mean of the {group}", statistics.geometric_mean(rates), "ops/s")
 
     def for_seconds(self, task: Task, latencies: list[float]) -> None:
         end = time.monotonic() + self.load.seconds
