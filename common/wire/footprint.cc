@@ -157,6 +157,14 @@ InodeId attributes_changed_by(const MutationOpUnion& op) {
     return InodeId{op.AsRemoveXattr() ? op.AsRemoveXattr()->ino : 0};
 }
 
+bool keeps_data(const MutationOpUnion& op, InodeId file) {
+    const auto of_data = static_cast<uint32_t>(SetAttrBits::size | SetAttrBits::flags);
+    if (const auto* set = op.AsSetAttr()) return (set->valid & of_data) == 0;
+    if (const auto* clone = op.AsClone()) return clone->to != file.value;
+    return op.AsLink() || op.AsUnlink() || op.AsRename() || op.AsChangeEntry() || op.AsSetXattr() ||
+           op.AsRemoveXattr();
+}
+
 bool changes_acl(const MutationOpUnion& op) {
     if (const auto* set = op.AsSetXattr()) return is_acl_name(set->name);
     return op.AsRemoveXattr() && is_acl_name(op.AsRemoveXattr()->name);

@@ -50,6 +50,8 @@ bool fits_batch(const MutationOpUnion& op);
 InodeId attributes_changed_by(const MutationOpUnion& op);  // SetAttr or an xattr change; else 0
 bool changes_acl(const MutationOpUnion& op);
 bool may_replace(const MutationOpUnion& op);  // it may point an existing name to another inode
+// It leaves the contents of the file alone, and whether a store into a mapping can be written.
+bool keeps_data(const MutationOpUnion& op, InodeId file);
 inline bool is_write_back(const MutationOpUnion& op) {
     return op.AsWriteInline() || op.AsAllocate() || op.AsCommitWrite();
 }

@@ -232,6 +232,20 @@ bool NamespaceService::revoke_covers(const RunningPtr& run, const std::vector<In
     return waits;
 }
 
+// A writer that yields must get its lease back, or its new stores could not be written. An export may
+// prevent that afterwards. Until then its waiting pages could stop its recall for a later target.
+bool NamespaceService::allows_yield(const RunningMutation& run) const {
+    const LeaseTable& leases = leader_.clients.leases;
+    const InodeId ino = run.targets[run.claimed];
+    if (!wire::keeps_data(run.mutation.op, ino)) return false;
+    const SessionId writer = leases.writer(ino);
+    if (!writer) return true;
+    const LiveSession* session = leader_.clients.sessions.find(writer);
+    const auto is_its = [&](InodeId later) { return leases.writer(later) == writer; };
+    return session != nullptr && !session->exported &&
+           std::ranges::none_of(std::span(run.targets).subspan(run.claimed + 1), is_its);
+}
+
 // In ascending order of inodes, each blocked once it is ours: two mutations cannot wait for each
 // other in a circle. Inodes whose lease this very session holds are claimed the same way: it
 // costs nothing and keeps others from getting a lease while the command is on its way.
@@ -247,11 +261,12 @@ void NamespaceService::claim_next(const RunningPtr& run) {
     // A clone takes even the asker's own [85 a right outlives the clone].
     const Lease own = leader_.clients.leases.held(run->session, ino);
     if (ino == run->source && own == Lease::read) return claimed();
+    LeaseTable& leases = leader_.clients.leases;
+    const Yield yield = allows_yield(*run) ? Yield::allowed : Yield::no;
     if (run->takes_all_leases)
-        return leader_.clients.leases.claim({}, ino, Claim::data, now, leader_.guarded(claimed));
-    if (leader_.clients.leases.may_skip_claim(run->session, ino, run->mutation.op))
-        return claimed();
-    leader_.clients.leases.claim(run->session, ino, Claim::change, now, leader_.guarded(claimed));
+        return leases.claim({}, ino, Claim::data, now, leader_.guarded(claimed), yield);
+    if (leases.may_skip_claim(run->session, ino, run->mutation.op)) return claimed();
+    leases.claim(run->session, ino, Claim::change, now, leader_.guarded(claimed), yield);
 }
 
 // The read leases of all others on what it changes, all at once: nobody who is recalled waits for
@@ -355,7 +370,7 @@ MutationPhase NamespaceService::complete_single(const RunningPtr& run) {
     }
     const wire::Footprint print = wire::footprint_of(run->mutation.op);
     if (code == Errc::ok && print.gives_lease_back) {
-        leader_.clients.leases.give_back(run->session, print.write_lease, leader_.loop.now());
+        leader_.clients.leases.release(run->session, print.write_lease, leader_.loop.now());
     }
     if (run->mutation.op.AsAllocate() && code == Errc::ok) {
         if (const auto* made = run->reply.read()) announce_chunks(leader_.chunkds, *made);

@@ -53,6 +53,7 @@ private:
 
     // The phases. Each returns the next one, or calls advance() when it is done.
     Phase admit(const RunningPtr& run);
+    bool allows_yield(const RunningMutation& run) const;
     void claim_next(const RunningPtr& run);
     void recall_readers(const RunningPtr& run);
     Phase validate(const RunningPtr& run);

@@ -52,7 +52,7 @@ void describe_lease(Clients& clients, LiveSession& session, InodeId ino, wire::M
 // The client's kernel serves the reads of that version.
 void omit_paged_data(uint64_t paged_version, wire::MetaReplyT* reply) {
     reply->data_omitted = reply->lease == wire::LeaseMode::read && !reply->data.empty() &&
-                          paged_version != 0 && reply->attr->version == paged_version;
+                          paged_version != 0 && reply->attr->data_version == paged_version;
     if (reply->data_omitted) reply->data.clear();
 }
 
@@ -102,6 +102,7 @@ void FileLeases::open(SessionId id, const wire::OpenT& op, const Answer& answer)
         complete_open(*session, ino, writer, &reply, shares);
         if (is_new && reply.cacheable) clients_.leases.make_passive(id, ino);
         omit_paged_data(op.paged_version, &reply);
+        reply.yields = shares && clients_.leases.is_yielded(ino);
         if (shown != nullptr && reply.lease == wire::LeaseMode::none)
             merge_shown(*shown, reply.attr.get());
         dress(clients_, id, &reply);
@@ -111,7 +112,8 @@ void FileLeases::open(SessionId id, const wire::OpenT& op, const Answer& answer)
     if (writer && clients_.leases.is_split(ino)) return clients_.leases.look(id, ino, now, go);
     const Task claimed = [go] { go(nullptr); };
     if (writer) return claim_for_writing(id, ino, {}, claimed);
-    clients_.leases.claim(id, ino, shares ? Claim::share : Claim::data, now, claimed);
+    if (shares) return clients_.leases.claim(id, ino, Claim::share, now, claimed, Yield::allowed);
+    clients_.leases.claim(id, ino, Claim::data, now, claimed);
 }
 
 void FileLeases::open_batch(SessionId id, const wire::OpenT& op, const Answer& answer) {
@@ -222,7 +224,7 @@ void FileLeases::acquire(SessionId id, const wire::AcquireLeaseT& op, const Answ
         // A stream needs the following chunks next.
         const uint32_t last_full = std::max(ChunkSpan::index_of(attr->size), 1U) - 1;
         const ChunkSpan span = leases.widened(id, ino, required_span(attr, wanted), last_full);
-        grant_lease(clients_, id, *attr, mode, span);
+        if (leases.grantable(id, ino, mode, span)) grant_lease(clients_, id, *attr, mode, span);
         wire::MetaReplyT reply;
         reply.attr = std::make_unique<wire::AttrT>(*attr);
         describe_lease(clients_, *session, ino, &reply);
@@ -231,7 +233,7 @@ void FileLeases::acquire(SessionId id, const wire::AcquireLeaseT& op, const Answ
         answer(reply);
     });
     if (writes) return claim_for_writing(id, ino, wanted, go);
-    clients_.leases.claim(id, ino, Claim::share, leader_.loop.now(), go);
+    clients_.leases.claim(id, ino, Claim::share, leader_.loop.now(), go, Yield::allowed);
 }
 
 void FileLeases::fill_layout(SessionId id, InodeId ino, bool writable, wire::MetaReplyT* reply) {

@@ -14,6 +14,7 @@ namespace lumeofs::metad {
 namespace {
 
 constexpr Nanos kLookAgainSoon = 100 * kMillisecond;
+constexpr Nanos kYieldPatience = 5 * kSecond;
 
 // It may bring an inode below another directory.
 bool is_move(const wire::MutationOpUnion& op) {
@@ -80,6 +81,7 @@ std::vector<InodeId> Gates::leases_below(const Gate& gate) const {
         const bool is_tree = attr && S_ISDIR(attr->mode);
         std::map<InodeId, bool> known;
         for (InodeId ino : clients_.leases.written(is_tree ? InodeId{} : top)) {
+            if (gate.closed && gate.allows_yield && clients_.leases.is_yielded(ino)) continue;
             if (leader_.state.is_below(ino, top, &known)) found.push_back(ino);
         }
     }
@@ -88,8 +90,12 @@ std::vector<InodeId> Gates::leases_below(const Gate& gate) const {
 
 bool Gates::bars_lease(SessionId session, InodeId ino) const {
     if (!clients_.check_not_stopped(session, ino).is_ok()) return true;
-    return !closed_.empty() && clients_.leases.held(session, ino) != Lease::write &&
-           is_behind_gate(ino) && !planted_bug("metad.gate_gives_leases");
+    if (closed_.empty() || clients_.leases.held(session, ino) == Lease::write) return false;
+    const LeaseTable& leases = clients_.leases;
+    if (leases.held_or_yielded(session, ino) == Lease::write && leases.is_recalled(session, ino) &&
+        std::ranges::none_of(closed_, &Gate::is_proposed))
+        return false;
+    return is_behind_gate(ino) && !planted_bug("metad.gate_gives_leases");
 }
 
 bool Gates::stops(const wire::MutationT& mutation, GatePtr& gate) {
@@ -109,11 +115,37 @@ bool Gates::stops(const wire::MutationT& mutation, GatePtr& gate) {
     if (!gate) gate = std::make_shared<Gate>();
     gate->tops = tops;
     gate->holds_all = holds_all(mutation.op);
+    if (gate->holds_all) gate->allows_yield = false;
     const bool at_rest = all_known_() && leases_below(*gate).empty();
-    if (at_rest && !std::exchange(gate->closed, true)) closed_.push_back(gate);
+    if (at_rest) close(gate);
     const bool drains = at_rest && moves_ > 0;
     if (std::exchange(gate->drains, drains) && !drains) wake();
-    return !at_rest || drains;
+    gate->is_proposed = at_rest && !drains;
+    return !gate->is_proposed;
+}
+
+void Gates::close(const GatePtr& gate) {
+    if (std::exchange(gate->closed, true)) return;
+    closed_.push_back(gate);
+    watch(gate, leader_.loop.now());
+}
+
+// The waiting pages of a yielded file can fill its kernel's queue, and so stop the recall of another.
+void Gates::watch(const GatePtr& gate, Nanos closed_at) {
+    const Task look = [=, this] {
+        if (std::ranges::count(closed_, gate) == 0) return;
+        watch(gate, closed_at);
+        const Nanos now = leader_.loop.now();
+        LeaseTable& leases = clients_.leases;
+        const auto is_yielded = [&](InodeId ino) { return leases.is_yielded(ino); };
+        if (gate->is_proposed || std::ranges::none_of(leases.written(), is_yielded)) return;
+        if (now - closed_at > kYieldPatience && std::exchange(gate->allows_yield, false)) {
+            for (const InodeId ino : leases_below(*gate))
+                leases.claim({}, ino, Claim::data, now, [] {});
+        }
+        wake();
+    };
+    leader_.loop.after(kLookAgainSoon, leader_.guarded(look));
 }
 
 void Gates::wait(const GatePtr& gate, const Task& again) {
@@ -126,14 +158,18 @@ void Gates::wait(const GatePtr& gate, const Task& again) {
     const auto left = std::make_shared<size_t>(1);
     const auto obeyed = leader_.guarded([=, this] {
         if (--*left > 0) return;
-        if (!std::exchange(gate->closed, true)) closed_.push_back(gate);
+        close(gate);
         leader_.loop.post(leader_.guarded(again));
     });
     for (InodeId ino : leases_below(*gate)) {
         ++*left;
         const bool flushes = !gate->closed && leader_.state.directory_of(ino) != ino;
-        clients_.leases.claim(
-            {}, ino, flushes ? Claim::flush : Claim::data, leader_.loop.now(), obeyed);
+        clients_.leases.claim({},
+                              ino,
+                              flushes ? Claim::flush : Claim::data,
+                              leader_.loop.now(),
+                              obeyed,
+                              gate->allows_yield && !flushes ? Yield::allowed : Yield::no);
     }
     Task{obeyed}();
 }

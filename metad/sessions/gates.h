@@ -9,8 +9,11 @@
 //   3  Moves that were proposed before are applied; nobody proposes another one meanwhile.
 //   4  The change is proposed. The gate opens when it is applied.
 //
+// A writer may yield its lease in step 2, and keep its pages. It needs the lease to write them back,
+// so it gets that again whenever it is recalled before step 4.
+//
 // A writer that is stopped at the gate does nothing else either, so a snapshot is one moment of
-// the whole tree. Gates are the leader's memory: after a crash the change begins anew.
+// the whole tree. Only stores into mappings go on. Gates are the leader's memory: after a crash the change begins anew.
 // single-thread: the metad loop.
 #pragma once
 
@@ -30,6 +33,8 @@ public:
         bool holds_all = false;
         bool closed = false;
         bool drains = false;  // step 3
+        bool is_proposed = false;
+        bool allows_yield = true;
     };
     using GatePtr = std::shared_ptr<Gate>;  // of one mutation; null: it has needed none so far
 
@@ -53,6 +58,8 @@ private:
     std::vector<InodeId> tops_of(const wire::MutationT& mutation) const;
     bool is_behind_gate(InodeId ino) const;
     std::vector<InodeId> leases_below(const Gate& gate) const;
+    void close(const GatePtr& gate);
+    void watch(const GatePtr& gate, Nanos closed_at);
     void wake();
 
     Clients& clients_;

@@ -134,7 +134,7 @@ Nanos SessionFencing::silence(Nanos last_heard) const {
 // Its holder has neither given the inode nor said that it is at it.
 bool SessionFencing::disobeyed(const PendingRecall& recall) const {
     const bool writes = recall.what != RecallWhat::drop &&
-                        clients_.leases.held(recall.session, recall.ino) == Lease::write;
+                        clients_.leases.held_or_yielded(recall.session, recall.ino) == Lease::write;
     const bool patient = writes && !planted_bug("metad.busy_is_silent");
     return silence(recall.heard) > (patient ? kSessionTimeout : kRecallLimit);
 }
@@ -157,8 +157,9 @@ void SessionFencing::press(Nanos now) {
     for (const PendingRecall& recall : recalls) {
         LiveSession* session = clients_.sessions.active(recall.session);
         if (!session) continue;
-        const bool writes = recall.what != RecallWhat::drop &&
-                            clients_.leases.held(recall.session, recall.ino) == Lease::write;
+        const bool writes =
+            recall.what != RecallWhat::drop &&
+            clients_.leases.held_or_yielded(recall.session, recall.ino) == Lease::write;
         const bool late = disobeyed(recall);
         session->overdue = session->overdue || late;
         if (silence(session->last_renewed) <= leader_.settings.client_lease) continue;
@@ -260,8 +261,9 @@ void SessionFencing::unregister(SessionId id, bool may_return) {
 
 std::vector<InodeId> SessionFencing::written_by(SessionId id) const {
     std::vector<InodeId> files = clients_.leases.opened_by(id);
-    std::erase_if(files,
-                  [&](InodeId ino) { return clients_.leases.held(id, ino) != Lease::write; });
+    std::erase_if(files, [&](InodeId ino) {
+        return clients_.leases.held_or_yielded(id, ino) != Lease::write;
+    });
     if (clients_.sessions.at(id).known) return files;
     for (const GrowerRow& grower : leader_.state.growers({}, kGrowersSearched)) {
         if (grower.session == id) files.push_back(grower.ino);

@@ -162,13 +162,23 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
         answer(is_open || inside.is_ok() ? locks_.declare(*session, *locks)
                                          : session_error(inside));
     } else if (const auto* back = request.op.AsGiveBack()) {
+        if (back->yields) {
+            wire::MetaReplyT reply;
+            reply.yields = clients_.leases.yield(id, InodeId{back->ino}, leader_.loop.now());
+            return answer(reply);
+        }
         clients_.leases.give_back(id, InodeId{back->ino}, leader_.loop.now());
         for (uint64_t ino : back->others)
             clients_.leases.give_back(id, InodeId{ino}, leader_.loop.now());
         answer(take_read_leases(clients_, *session, *back));
     } else if (const auto* ack = request.op.AsRecallAck()) {
-        acknowledge_recall(id, *ack);
-        answer({});
+        wire::MetaReplyT reply;
+        if (ack->kind == wire::RecallKind::revoke) {
+            reply.yields = clients_.leases.prepare_yield(id, InodeId{ack->ino}, ack->recall);
+        } else {
+            acknowledge_recall(id, *ack);
+        }
+        answer(reply);
     } else if (const auto* known = request.op.AsShown()) {
         for (uint64_t ino : known->directories)
             DirectoryNews::shown(*clients_.sessions.active(id), InodeId{ino});
@@ -371,7 +381,7 @@ std::vector<InodeId> SessionService::declare(LiveSession& session) {
             continue;
         }
         // An inode that is not there yet gets its lease with the batch that makes it.
-        if (leases.held(id, ino) != Lease::none) continue;
+        if (leases.held_or_yielded(id, ino) != Lease::none) continue;
         const bool exists = bool(leader_.state.directory_of(ino));
         if (!exists && (!row || row->lapsed == 0 || leader_.state.may_make(id, ino))) continue;
         const bool free = exists && !session.known && !taken(ino) && !dormant_.find(id);

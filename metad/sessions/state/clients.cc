@@ -48,6 +48,7 @@ void Clients::send_recall(const PendingRecall& recall) {
     message.kind = static_cast<wire::RecallKind>(recall.what);
     message.last_grant = holder->grants;
     message.look = recall.look;
+    message.may_yield = recall.may_yield;
     message.of_directory =
         (recall.what == RecallWhat::revoke || recall.what == RecallWhat::flush) &&
         leader.state.directory_of(recall.ino) == recall.ino;
@@ -76,7 +77,8 @@ Status Clients::check_not_stopped(SessionId session, InodeId ino) const {
     const LiveSession* live = sessions.find(session);
     const bool has_confirmed = (live && live->stop.is_recording) ||
                                record::StopConfirmation::exists(leader.records(), session);
-    if (!(leader.is_stopped() || has_confirmed) || leases.held(session, ino) == Lease::write)
+    if (!(leader.is_stopped() || has_confirmed) ||
+        leases.held_or_yielded(session, ino) == Lease::write)
         return {};
     return {Errc::unavailable, "the cluster is stopped until `lumeofs cluster start`"};
 }

@@ -103,10 +103,25 @@ void LeaseTable::set_dormant(SessionId session, bool dormant) {
 }
 
 LeaseTable::Holder* LeaseTable::find_holder(SessionId session, InodeId ino) {
-    return held(session, ino) == Lease::none ? nullptr : &inodes_.at(ino).holders.at(session);
+    if (held_or_yielded(session, ino) == Lease::none) return nullptr;
+    return &inodes_.at(ino).holders.at(session);
 }
 
 Lease LeaseTable::held(SessionId session, InodeId ino) const {
+    const Lease mode = held_or_yielded(session, ino);
+    return mode == Lease::none || inodes_.at(ino).holders.at(session).has_yielded ? Lease::none
+                                                                                  : mode;
+}
+
+bool LeaseTable::is_yielded(InodeId ino) const {
+    return written_.contains(ino) && inodes_.at(ino).holders.begin()->second.has_yielded;
+}
+
+SessionId LeaseTable::writer(InodeId ino) const {
+    return written_.contains(ino) ? inodes_.at(ino).holders.begin()->first : SessionId{};
+}
+
+Lease LeaseTable::held_or_yielded(SessionId session, InodeId ino) const {
     auto it = inodes_.find(ino);
     if (it == inodes_.end() || !it->second.holders.contains(session)) return Lease::none;
     return it->second.mode;
@@ -149,6 +164,7 @@ void LeaseTable::grant(SessionId session, InodeId ino, Lease mode, ChunkSpan spa
     Inode& inode = inodes_[ino];
     const auto [holder, added] = inode.holders.try_emplace(session, Holder{span});
     holder->second.span = holder->second.span.hull(span);
+    holder->second.has_yielded = false;
     if (added) ++count_;
     inode.mode = std::max(inode.mode, mode);
     if (mode == Lease::write) written_.insert(ino);
@@ -223,6 +239,33 @@ void LeaseTable::give_back(SessionId session, InodeId ino, Nanos now) {
     responded(session, ino, UINT64_MAX, nullptr, now);
 }
 
+bool LeaseTable::prepare_yield(SessionId session, InodeId ino, uint64_t number) {
+    Holder* holder = find_holder(session, ino);
+    if (holder == nullptr || !holder->span.whole()) return false;
+    holder->yields_to = number;
+    return true;
+}
+
+bool LeaseTable::yield(SessionId session, InodeId ino, Nanos now) {
+    Holder* holder = find_holder(session, ino);
+    if (holder == nullptr || !holder->span.whole()) return give_back(session, ino, now), false;
+    make_ordinary(session, ino);
+    const uint64_t number = std::exchange(holder->yields_to, std::nullopt).value_or(0);
+    holder->has_yielded = true;
+    if (holder->recall.may_yield && holder->recall.number <= number) end_recall(*holder);
+    for (Waiter& waiter : inodes_.at(ino).waiters) {
+        if (waiter.allows_yield && waiter.last_recall < number) waiter.yielded.insert(session);
+    }
+    responded(session, ino, number, nullptr, now);
+    return true;
+}
+
+void LeaseTable::release(SessionId session, InodeId ino, Nanos now) {
+    const Holder* holder = find_holder(session, ino);
+    holder != nullptr && holder->yields_to ? void(yield(session, ino, now))
+                                           : give_back(session, ino, now);
+}
+
 void LeaseTable::acknowledge(SessionId session, InodeId ino, uint64_t number, Nanos now) {
     Holder* holder = find_holder(session, ino);
     if (holder == nullptr) return;
@@ -257,7 +300,7 @@ void LeaseTable::responded(
         if (awaited == waiter.awaited.end()) continue;
         if (awaited->second > number || (shown != nullptr && waiter.what != Claim::look)) {
             if (find_holder(session, ino)->recall.number == 0)
-                awaited->second = start_recall(session, ino, waiter.what, now);
+                awaited->second = start_recall(session, ino, waiter, now);
             continue;
         }
         waiter.awaited.erase(awaited);
@@ -291,6 +334,9 @@ std::vector<SessionId> LeaseTable::obstacles(const Inode& inode,
     const ChunkSpan wanted = span_of(inode, waiter);
     for (const auto& [session, holder] : inode.holders) {
         if (session == waiter.session || !holder.span.overlaps(wanted)) continue;
+        const bool has_yielded_to_it =
+            waiter.yielded.contains(session) || planted_bug("metad.yields_to_all");
+        if (holder.has_yielded && has_yielded_to_it) continue;
         if (minds_fenced || !cut_off_.contains(session)) found.push_back(session);
         if (found.size() == most) break;
     }
@@ -300,7 +346,7 @@ std::vector<SessionId> LeaseTable::obstacles(const Inode& inode,
 bool LeaseTable::satisfied(const Inode& inode, const Waiter& waiter) const {
     if (!waiter.revokes()) return waiter.awaited.empty();
     if (inode.blocks > 0 || !obstacles(inode, waiter, 1).empty()) return false;
-    if (inode.holders.contains(waiter.session)) return true;
+    if (inode.holders.contains(waiter.session)) return !has_yielded_to_earlier(inode, waiter);
     // A stream of new holders must not starve an earlier claim.
     const ChunkSpan wanted = span_of(inode, waiter);
     const bool reads = waiter.what == Claim::share || waiter.what == Claim::pages;
@@ -312,9 +358,26 @@ bool LeaseTable::satisfied(const Inode& inode, const Waiter& waiter) const {
     return true;
 }
 
-void LeaseTable::claim(
-    SessionId session, InodeId ino, Claim what, Nanos now, std::function<void()> done) {
-    wait(ino, {session, what, [done = std::move(done)](const wire::AttrT*) { done(); }}, now);
+// A reader does not count: it may be queued behind a writer that waits for this session.
+bool LeaseTable::has_yielded_to_earlier(const Inode& inode, const Waiter& waiter) {
+    for (const Waiter& earlier : inode.waiters) {
+        if (&earlier == &waiter) break;
+        if (earlier.what != Claim::share && earlier.yielded.contains(waiter.session))
+            return inode.holders.at(waiter.session).has_yielded;
+    }
+    return false;
+}
+
+void LeaseTable::claim(SessionId session,
+                       InodeId ino,
+                       Claim what,
+                       Nanos now,
+                       std::function<void()> done,
+                       Yield yield) {
+    Waiter waiter{session, what, [done = std::move(done)](const wire::AttrT*) { done(); }};
+    waiter.allows_yield = yield == Yield::allowed;
+    waiter.last_recall = last_number_;
+    wait(ino, std::move(waiter), now);
 }
 
 void LeaseTable::claim_chunks(
@@ -338,7 +401,7 @@ void LeaseTable::wait(InodeId ino, Waiter waiter, Nanos now) {
     Inode& inode = it->second;
     if (!waiter.revokes()) {
         for (const SessionId writer : obstacles(inode, waiter, SIZE_MAX))
-            waiter.awaited[writer] = start_recall(writer, ino, waiter.what, now);
+            waiter.awaited[writer] = start_recall(writer, ino, waiter, now);
     }
     if (satisfied(inode, waiter)) return waiter.done(nullptr);
     if (inode.waiters.empty()) {
@@ -352,27 +415,34 @@ void LeaseTable::wait(InodeId ino, Waiter waiter, Nanos now) {
 void LeaseTable::revoke_obstacles(InodeId ino, const Waiter& waiter, Nanos now) {
     const Inode& inode = inodes_.at(ino);
     const std::vector<SessionId> first = obstacles(inode, waiter, 1);
-    if (first.empty() || inode.holders.at(first.front()).recall.what == RecallWhat::revoke) return;
+    if (first.empty()) return;
+    const PendingRecall& recall = inode.holders.at(first.front()).recall;
+    if (recall.what == RecallWhat::revoke && (!recall.may_yield || waiter.allows_yield)) return;
     for (const SessionId holder : obstacles(inode, waiter, SIZE_MAX))
-        start_recall(holder, ino, waiter.what, now);
+        start_recall(holder, ino, waiter, now);
 }
 
 // A revoke that is under way answers flush claims too, and whoever looks joins any recall; anything
-// else needs a recall of its own.
-uint64_t LeaseTable::start_recall(SessionId session, InodeId ino, Claim why, Nanos now) {
+// else needs a recall of its own. A holder that yields may have written its pages back before the
+// claim was made, so it is recalled again afterwards.
+uint64_t LeaseTable::start_recall(SessionId session, InodeId ino, const Waiter& why, Nanos now) {
     PendingRecall& recall = find_holder(session, ino)->recall;
     const bool pending = recall.number != 0;
-    if (pending && recall.what == RecallWhat::revoke && why != Claim::look) return recall.number;
+    if (pending && recall.what == RecallWhat::revoke && why.what != Claim::look) {
+        if (!recall.may_yield) return recall.number;
+        if (why.what == Claim::flush || why.allows_yield) return last_number_ + 1;
+    }
     const uint64_t number = ++last_number_;
     if (!pending) {
         recall = {session, ino, number, 0, RecallWhat::show, now, now, now};
         recalled_.insert({ino, session});
     }
-    if (why == Claim::look) {
+    if (why.what == Claim::look) {
         recall.look = number;
     } else {
         recall.number = number;
-        recall.what = why == Claim::flush ? RecallWhat::flush : RecallWhat::revoke;
+        recall.what = why.what == Claim::flush ? RecallWhat::flush : RecallWhat::revoke;
+        recall.may_yield = why.allows_yield;
     }
     recall.last_sent = now;
     outside_.send(recall);

@@ -7,11 +7,16 @@
 //
 //   F1  An inode has readers, or writers whose chunk spans do not overlap, but never both.
 //   F2  A flush or a look is answered only after every other writer has responded.
+//   F9  A holder that has yielded its lease still excludes every conflicting lease, and every claim
+//       that it has not yielded to.
 //
 // A reader may cache data, size and layout; a writer may also buffer changes. An operation that
 // conflicts with a lease calls claim(): the holders are recalled, and the claim is answered when
 // they have obeyed or were evicted. *Recall first, then propose* [22 recall after the commit]:
 // while blocked() an inode gives no new leases to anybody. A claim sends one recall per holder.
+//
+// A claim that changes no data lets a holder *yield*: it gives up all rights of the lease, but its
+// kernel keeps the file's pages. It then asks for the lease again, and gets it after that claim.
 //
 // Recalls are numbered. A claim is answered only by an acknowledgement of a recall that was sent
 // after the claim was made: one that was already under way may have been obeyed before the change
@@ -49,6 +54,8 @@ enum class Claim : uint8_t {
     pages,   // as change, but it may keep a lease in mode read
 };
 
+enum class Yield : bool { no, allowed };
+
 // Grants and recalls of a leader have numbers above all that any earlier leader gave: the
 // client compares them with those that it remembers, and what it still says to an earlier one
 // counts for nothing [27].
@@ -63,6 +70,7 @@ struct PendingRecall {
     Nanos started = 0;  // when the holder was first told
     Nanos last_sent = 0;
     Nanos heard = 0;  // when the holder last answered or said that it is at it, or was first told
+    bool may_yield = false;  // of a revoke
 };
 
 // Raises the size and the times of `attr` to those that a writer of some chunks has shown.
@@ -114,6 +122,12 @@ public:
 
     // --- the lease
     Lease held(SessionId session, InodeId ino) const;
+    Lease held_or_yielded(SessionId session, InodeId ino) const;
+    bool is_yielded(InodeId ino) const;   // by its writer
+    SessionId writer(InodeId ino) const;  // the first, or none
+    bool is_recalled(SessionId session, InodeId ino) const {
+        return recalled_.contains({ino, session});
+    }
     // A session other than `session` holds it in mode write.
     bool written_by_other(SessionId session, InodeId ino) const;
     // Requires: the session holds the lease.
@@ -138,12 +152,22 @@ public:
     // The session holds a lease, and its mutation has no other holder to recall.
     bool may_skip_claim(SessionId session, InodeId ino, const wire::MutationOpUnion& op) const;
     void give_back(SessionId session, InodeId ino, Nanos now);
+    // The holder's pages were written back after recall `number`. False: it is no holder.
+    bool prepare_yield(SessionId session, InodeId ino, uint64_t number);
+    bool yield(SessionId session, InodeId ino, Nanos now);
+    // By a commit, which does not say whether it yields the lease.
+    void release(SessionId session, InodeId ino, Nanos now);
     // A recall was obeyed. Unknown or older numbers are ignored.
     void acknowledge(SessionId session, InodeId ino, uint64_t number, Nanos now);
 
     // Calls `done` (maybe at once) when no other session than `session` holds the inode in a way
     // that contradicts `what`, and (but for a flush) it is not blocked by somebody else's mutation.
-    void claim(SessionId session, InodeId ino, Claim what, Nanos now, std::function<void()> done);
+    void claim(SessionId session,
+               InodeId ino,
+               Claim what,
+               Nanos now,
+               std::function<void()> done,
+               Yield yield = Yield::no);
     // Claim::data for some chunks. The span may change while the claim waits.
     using Needed = std::function<ChunkSpan()>;
     void claim_chunks(
@@ -201,6 +225,9 @@ private:
         std::map<SessionId, uint64_t> awaited = {};
         std::optional<wire::AttrT> shown = {};
         Nanos blocked_since = 0;  // with no holder in its way
+        bool allows_yield = false;
+        uint64_t last_recall = 0;  // before the claim was made
+        std::set<SessionId> yielded = {};
 
         bool revokes() const { return what != Claim::look && what != Claim::flush; }
     };
@@ -208,6 +235,8 @@ private:
         ChunkSpan span;
         PendingRecall recall = {};  // number 0 = none
         uint64_t inherited_mtime = 0;
+        std::optional<uint64_t> yields_to = {};  // the recall
+        bool has_yielded = false;
     };
     struct Inode {
         std::map<SessionId, uint8_t> openers;  // value: bits of FileUse
@@ -222,8 +251,9 @@ private:
     std::vector<SessionId> obstacles(const Inode& inode, const Waiter& waiter, size_t most) const;
     void wait(InodeId ino, Waiter waiter, Nanos now);
     bool satisfied(const Inode& inode, const Waiter& waiter) const;
+    static bool has_yielded_to_earlier(const Inode& inode, const Waiter& waiter);
     void revoke_obstacles(InodeId ino, const Waiter& waiter, Nanos now);
-    uint64_t start_recall(SessionId session, InodeId ino, Claim why, Nanos now);
+    uint64_t start_recall(SessionId session, InodeId ino, const Waiter& why, Nanos now);
     void end_recall(Holder& holder);
     void responded(
         SessionId session, InodeId ino, uint64_t number, const wire::AttrT* shown, Nanos now);

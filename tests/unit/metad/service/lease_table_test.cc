@@ -23,8 +23,13 @@ struct Claims {
          [this](InodeId, std::function<void()> done) { taking.push_back(std::move(done)); }}};
     int answered = 0;
 
-    void claim(SessionId session, Claim what) {
-        table.claim(session, kF, what, 0, [this] { ++answered; });
+    void claim(SessionId session, Claim what, Yield yield = Yield::no) {
+        table.claim(
+            session, kF, what, 0, [this] { ++answered; }, yield);
+    }
+    void yield_to_last_recall() {
+        REQUIRE(table.prepare_yield(kA, kF, sent.back().number));
+        REQUIRE(table.yield(kA, kF, 0));
     }
 };
 
@@ -76,6 +81,42 @@ TEST_CASE("acknowledging a revoke without giving back frees nothing") {
     f.claim(kB, Claim::data);
     f.table.acknowledge(kA, kF, f.sent[0].number, 0);
     CHECK(f.answered == 0);
+    CHECK(f.table.pending().size() == 1);
+}
+
+TEST_CASE("a holder that has yielded excludes leases, and the claims that it has not yielded to") {
+    Claims f;
+    f.table.grant(kA, kF, Lease::write);
+    f.claim(kB, Claim::change, Yield::allowed);
+    CHECK(f.sent.back().may_yield);
+    f.yield_to_last_recall();
+    CHECK(f.answered == 1);
+    CHECK(f.table.held(kA, kF) == Lease::none);
+    CHECK(!f.table.grantable(kB, kF, Lease::read, {}));
+    CHECK(f.table.grantable(kA, kF, Lease::write, {}));
+
+    f.claim(kC, Claim::change, Yield::allowed);  // there may be new stores
+    CHECK(f.answered == 1);
+    f.yield_to_last_recall();
+    CHECK(f.answered == 2);
+
+    f.claim(kC, Claim::data);
+    CHECK(!f.sent.back().may_yield);
+    f.yield_to_last_recall();
+    CHECK(f.answered == 2);
+    f.table.give_back(kA, kF, 0);
+    CHECK(f.answered == 3);
+}
+
+TEST_CASE("a yield that was under way does not answer a later claim") {
+    Claims f;
+    f.table.grant(kA, kF, Lease::write);
+    f.claim(kB, Claim::change, Yield::allowed);
+    SUBCASE("that allows one") { f.claim(kC, Claim::change, Yield::allowed); }
+    SUBCASE("a flush") { f.claim(kC, Claim::flush); }
+    REQUIRE(f.table.prepare_yield(kA, kF, f.sent.front().number));
+    REQUIRE(f.table.yield(kA, kF, 0));
+    CHECK(f.answered == 1);
     CHECK(f.table.pending().size() == 1);
 }
 
