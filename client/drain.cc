@@ -44,7 +44,7 @@ std::string Drain::step() {
     mount_.directories_.give_all_back();
     log.hurry(log.end());
     for (const auto& [ino, inode] : Inodes::Table(mount_.inodes_.all())) {
-        const bool has_pages = !mount_.pages.give_up(inode);
+        const bool has_pages = !mount_.pages.pass_on(inode);
         const bool writes = inode->lease.writes();
         if (!has_pages && writes && !inode->lease.has_waiters() && !may_be_appending(ino))
             mount_.leases_.return_lease(inode);
@@ -63,7 +63,7 @@ std::string Drain::step() {
 
 bool Drain::needs_request(InodeId ino) const {
     const InodePtr inode = mount_.inodes_.find(ino);
-    return inode && !inode->pages.are_gone();
+    return inode && !inode->pages.are_gone() && !mount_.pages.are_passed_on(*inode);
 }
 
 bool Drain::may_be_appending(InodeId ino) { return !mount_.appends.await_boundary(ino); }

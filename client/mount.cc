@@ -12,7 +12,7 @@
 namespace lumeofs::client {
 namespace {
 
-constexpr Nanos kTick = 500 * kMillisecond;
+constexpr Nanos kTick = Pages::kTick;
 constexpr Nanos kStopPoll = 5 * kMillisecond;
 constexpr Nanos kChangesKept = kDay;         // as long as the leader keeps a dormant session
 constexpr size_t kDirectoriesTold = 65'536;  // to a new leader
@@ -121,7 +121,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       lost_locks(loop_, options_, inodes_),
       changes(meta_, known_names_, directories_, inodes_, flusher_, lost_locks, acks_, log_quotas_),
       locks(loop_, meta_, lost_locks, options_),
-      pages(loop_, meta_, inodes_, leases_, flusher_, advance_),
+      pages(loop_, meta_, inodes_, leases_, flusher_, locks, advance_),
       attributes(meta_, known_names_, changes, inodes_, leases_, flusher_, atimes_),
       xattrs(meta_, known_names_, changes, inodes_, flusher_, attributes, metadata_budget_),
       names(meta_, known_names_, changes, inodes_, attributes, files, options_),
@@ -259,7 +259,7 @@ Holdings Mount::holdings() {
                   .marks = loss_keeper.send_marks()};
     for (const auto& [ino, inode] : inodes_.all()) {
         if (inode->unsaved()) ++held.files;
-        if (Pages::may_have_stores(*inode)) ++held.mappings;
+        if (pages.may_have_stores(*inode)) ++held.mappings;
         if (!inode->lease.gone() && inode->lease.mode() != wire::LeaseMode::read) ++held.leases;
     }
     return held;
@@ -421,6 +421,7 @@ void Mount::stop(Nanos patience, StatusDone done, std::function<bool()> keeps_tr
     atimes_.tell();
     const Inodes::Table inodes = inodes_.all();
     for (const auto& [ino, inode] : inodes) {
+        inode->lease.yield_ended();
         if (inode->lease.held()) leases_.return_lease(inode);
     }
     const auto cleaned =

@@ -80,8 +80,12 @@ wire::SavedClientT StateTransfer::save() {
         saved.via = seen.via.value;
         saved.lookups = lookups;
     });
-    for (const PageVersions::Entry& pages : mount_.inodes_.page_versions().all())
-        state.page_versions.emplace_back(pages.ino.value, pages.version);
+    for (const auto& [ino, version] : mount_.inodes_.page_versions().all())
+        state.pages.emplace_back(ino.value, version.rewrites, version.size);
+    for (const auto& [ino, inode] : mount_.inodes_.all()) {
+        const std::optional<PageVersion> version = inode->page_version();
+        if (version) state.pages.emplace_back(ino.value, version->rewrites, version->size);
+    }
     save_losses(mount_.losses(), &state);
     return state;
 }
@@ -102,6 +106,8 @@ void StateTransfer::save_handles(wire::SavedClientT* state) const {
         }
         const Inode& inode = *file->inode;
         saved.lost = inode.is_lost();
+        saved.has_pages = !saved.lost && mount_.pages.are_passed_on(inode);
+        saved.has_stores = saved.has_pages && inode.pages.has_stores();
         saved.has_author = file->author.has_value();
         saved.author_group = file->author.value_or(Author()).group;
         saved.author_uid = file->author.value_or(Author()).uid;
@@ -124,8 +130,8 @@ void StateTransfer::resume(const wire::SavedClientT& state) {
         const Seen seen{saved->view, InodeId{saved->ino}, InodeId{saved->via}};
         mount_.meta_.views.restore(InodeId{saved->number}, seen, saved->lookups);
     }
-    for (const wire::SavedPageVersion& pages : state.page_versions)
-        mount_.inodes_.page_versions().set(InodeId{pages.ino()}, pages.version());
+    for (const wire::SavedPages& pages : state.pages)
+        mount_.inodes_.page_versions().set(InodeId{pages.ino()}, {pages.rewrites(), pages.size()});
     mount_.names.set_root(InodeId{state.root});
     restore_losses(state, &mount_.losses());
     mount_.inodes_.skip_handles_to(state.last_handle);
@@ -138,6 +144,7 @@ void StateTransfer::resume(const wire::SavedClientT& state) {
             reopen(inode, state.alive_at_ns);
         } else {
             inode->opens.session_inherited();
+            if (inode->lease.has_yielded()) mount_.advance(inode);
         }
     }
 }
@@ -184,6 +191,7 @@ void StateTransfer::restore_handles(const wire::SavedClientT& state) {
         if (saved->has_stores) inode.pages.stores_inherited();
         inode.opens.handle_opened(file->kind());
         if (saved->attr) inode.last_attr = to_attr(*saved->attr);
+        if (saved->has_pages) mount_.pages.inherit(file->inode);
         // Its program may have synced it (A7).
         if (file->writer) mount_.acks_.synced().add(file->ino);
     }

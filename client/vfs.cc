@@ -385,6 +385,8 @@ void Vfs::write(Caller caller,
     const WriteJob job{offset, std::move(data), way, as_opened ? opened_so : append == Append::yes};
     if (job.at_end)
         done = mount_->appends.begin(file->ino, way, {offset, job.data.size()}, std::move(done));
+    if (way == Way::through_pages)
+        done = mount_->pages.drop_if_refused(file->ino, {offset, job.data.size()}, std::move(done));
     done = mount_->writer.track_pages(file, way, std::move(done));
     done = mount_->tracker.track<uint64_t>(caller, "write", file->ino, std::move(done));
     if (sync != Sync::none) {
@@ -520,11 +522,18 @@ void Vfs::read_pages(Caller caller, HandleId handle, DataRange range, Done<ReadD
     done = mount_->tracker.track<ReadData>(caller, "read", file->ino, std::move(done));
     if (file->is_view()) return mount_->view_files.read(caller, file, range, done);
     if ((file->flags & OpenMode::kNoAtime) == 0) mount_->attributes.was_read(file->ino);
-    if (file->writer && !file->cached &&
-        (file->inode->shown().flags & InodeFlags::kAppendOnly) != 0)
+    const bool is_append_only = (file->inode->shown().flags & InodeFlags::kAppendOnly) != 0;
+    if (file->writer && !file->cached && (is_append_only || !file->may_map()))
         return done(Errc::acces);
     const auto fetch = [=, this](Done<ReadData> fetched) {
-        mount_->reader.read(caller, file, range, std::move(fetched));
+        const Task read = [=, this] { mount_->reader.read(caller, file, range, fetched); };
+        if (!file->may_map()) return read();
+        mount_->quotas().admit_fault(file->inode, range, [=, this](const Status& admitted) {
+            if (admitted.is_ok()) return read();
+            mount_->pages.find_mapping(caller.pid, file->ino, [=](std::optional<bool> is_mapped) {
+                is_mapped.value_or(true) ? fetched(admitted) : read();
+            });
+        });
     };
     mount_->pages.read(file->inode, range, caller, fetch, done);
 }

@@ -18,6 +18,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
+#include <future>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -103,6 +104,20 @@ void write_status(RealLoop& loop, client::Vfs& vfs, const std::string& path) {
     std::fclose(file);
 }
 
+// The kernel can write mapped pages back only while its requests are served.
+void collect_stores(Session& session, RealLoop& loop) {
+    constexpr auto kLook = std::chrono::milliseconds(100);
+    const auto collected = std::make_shared<std::promise<void>>();
+    const std::future<void> end = collected->get_future();
+    client::Mount& mount = session.vfs().parts();
+    bool goes_on = loop.run_and_wait(
+        [&] { mount.pages.collect_all_stores([collected] { collected->set_value(); }); });
+    for (auto left = std::chrono::milliseconds(60'000); goes_on && left > kLook; left -= kLook) {
+        if (end.wait_for(kLook) == std::future_status::ready || session.stopping()) return;
+        loop.run_and_wait([&] { goes_on = mount.meta().lease_valid(); });
+    }
+}
+
 // One thread takes the signals, so that no handler runs anywhere.
 void signal_thread(const sigset_t& signals,
                    Session& session,
@@ -124,6 +139,7 @@ void signal_thread(const sigset_t& signals,
             session.abort();
         } else {
             if (await_mount_users(ended)) host_shuts_down = true;
+            if (!session.stopping()) collect_stores(session, loop);
             session.stop();
         }
     }

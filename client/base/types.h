@@ -246,6 +246,19 @@ std::vector<DataRange> all_but(std::vector<DataRange> taken, DataRange whole);
 using ForgetPages =
     std::function<void(InodeId, std::vector<DataRange>, std::function<void()> done)>;
 
+// Unlike ForgetPages, these leave the pages that a program has mapped, or a read has pinned.
+enum class PageAction : uint8_t {
+    write_back,  // the dirty pages have arrived as writes when it ends
+    evict,       // the clean pages go
+};
+struct KernelFiles {
+    // `done` is told whether the kernel could be asked.
+    std::function<void(InodeId, PageAction, std::function<void(bool)> done)> act;
+    // Has the thread's process a shared, writable mapping of the file? Unset if it is not known.
+    using Found = std::function<void(std::optional<bool>)>;
+    std::function<void(int32_t thread, InodeId, Found)> find_mapping;
+};
+
 // When a read sets the atime, as mount(8) has it.
 enum class Atime : uint8_t { never, relative, strict };
 

@@ -410,7 +410,8 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
 // The last commit under the lease has been answered.
 void Flusher::end_lease(const InodePtr& inode, bool is_returned) {
     inode->end_lease();
-    if (!is_returned || inode->lease.is_revoked()) send_lease_return(meta_, inode, advance_);
+    if (!is_returned || inode->lease.is_revoked() || inode->lease.has_yielded())
+        send_lease_return(meta_, inode, advance_);
     inode->wake_readers();
 }
 
@@ -452,6 +453,7 @@ void Flusher::record_error(Inode& inode, const Status& status) {
     last_failure_ = status.code();
     const Errc error = to_posix(status, "write-back").code();
     inode.pages.file_write_failed(error);
+    inode.pages_diverged();
     inodes_.losses().lose_data(inode, error);
     inode.unwritten.failed();
     // With the size and time of its source, a damaged copy would pass rsync's next check.

@@ -11,9 +11,11 @@ namespace lumeofs::client {
 inline void send_lease_return(MetaClient& meta, const InodePtr& inode, const Advance& advance) {
     wire::GiveBackT op;
     op.ino = inode->ino.value;
+    op.yields = inode->lease.has_yielded();
     inode->lease.return_sent();
-    meta.session_request(op, [inode, &advance](const MetaAnswer&) {
+    meta.session_request(op, [inode, &advance](const MetaAnswer& answer) {
         inode->lease.return_answered();
+        if (inode->lease.has_yielded() && !answer.reply.yields) inode->yield_failed();
         advance(inode);
     });
 }

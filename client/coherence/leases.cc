@@ -127,6 +127,7 @@ void Leases::need_alone(const InodePtr& inode, StatusDone refused, Alone run) {
 LeaseStep Leases::next_step(const Inode& inode) const {
     LeaseFacts facts = inode.lease_facts();
     facts.is_session_valid = meta_.lease_valid();
+    facts.is_paused = is_paused_;
     return inode.lease.next_step(facts);
 }
 
@@ -161,7 +162,9 @@ void Leases::acquire(const InodePtr& inode) {
     inode->lease.request_sent();
     wire::AcquireLeaseT op;
     op.ino = inode->ino.value;
-    op.mode = wire::LeaseMode::write;
+    const bool reads =
+        inode->lease.yielded() == wire::LeaseMode::read && !inode->lease.has_waiters();
+    op.mode = reads ? wire::LeaseMode::read : wire::LeaseMode::write;
     op.transient = true;
     const bool needs_all = inode->held || inode->lease.forgotten() ||
                            inode->has_exclusive_pages() || !inode->lease.has_waiters() ||
@@ -177,6 +180,8 @@ void Leases::acquire(const InodePtr& inode) {
 }
 
 void Leases::on_acquired(const InodePtr& inode, uint64_t returns_then, const MetaAnswer& answer) {
+    const bool was_yielded = inode->lease.has_yielded();
+    if (was_yielded && answer.reply.lease == wire::LeaseMode::none) inode->yield_failed();
     if (!answer.status.is_ok()) {
         if (inode->lease.reclaiming()) return abandon(inode->ino);
         if (inode->lease.forgotten()) {  // nobody will take our changes any more
@@ -189,6 +194,8 @@ void Leases::on_acquired(const InodePtr& inode, uint64_t returns_then, const Met
         return fail_waiters(*inode, answer.status);
     }
     if (!inode->lease.accepts_grant(answer.reply.grant_number, returns_then)) return;
+    if (was_yielded && answer.reply.lease == wire::LeaseMode::read)
+        return inode->adopt_grant(answer.reply, true);
     if (answer.reply.lease != wire::LeaseMode::write) return;
     if (inode->lease.reclaiming()) return end_reclaim(inode, answer.reply);
     const Nanos now = loop_.now();
@@ -337,7 +344,8 @@ void Leases::say_obeying() {
     for (const auto& [ino, inode] : inodes_.all()) {
         // The replay may be waiting for the same request that waits for this file.
         if (names_.log().replaying() && names_.log().position_of(ino) != 0) continue;
-        if (inode->lease.is_recalled() || inode->pages.has_sweep()) op.inodes.push_back(ino.value);
+        if (inode->lease.is_recalled() || inode->pages.has_sweep() || inode->pages.is_collecting())
+            op.inodes.push_back(ino.value);
     }
     if (op.inodes.empty()) return;
     std::map<InodeId, uint64_t> unreachable = chunks_.unreachable();
@@ -346,6 +354,15 @@ void Leases::say_obeying() {
 }
 
 // --- giving back
+
+void Leases::propose_yield(const InodePtr& inode, uint64_t recall, std::function<void(bool)> done) {
+    wire::RecallAckT op;
+    op.ino = inode->ino.value;
+    op.recall = recall;
+    op.kind = wire::RecallKind::revoke;
+    meta_.session_request(
+        op, [done = std::move(done)](const MetaAnswer& answer) { done(answer.reply.yields); });
+}
 
 void Leases::return_lease(const InodePtr& inode) {
     if (inode->lease.returning() || inode->lease.releasing() || inode->is_lost()) return;
@@ -367,6 +384,8 @@ std::vector<wire::OpenRecordT> Leases::declare() const {
         record.writers = inode->opens.is_registered_writer() ? 1 : 0;
         record.executes = inode->opens.execution() != Opens::Record::none;
         record.lease = inode->lease.mode();
+        if (inode->lease.has_yielded() && inode->lease.gone())
+            record.lease = inode->lease.yielded();
         inode->lease.span().put(&record);
         if (auto slot = meta_.slot_of(inode->lease.commit_request());
             slot && inode->lease.releasing()) {
@@ -382,7 +401,12 @@ void Leases::drop_expired() {
     if (meta_.lease_valid()) return;
     const Inodes::Table inodes = inodes_.all();
     for (const auto& [ino, inode] : inodes) {
-        if (!inode->lease.held() || inode->lease.writes()) continue;
+        if (inode->lease.yielded() == wire::LeaseMode::read) {
+            inode->yield_failed();
+        } else if (!inode->lease.held() || inode->lease.writes()) {
+            continue;
+        }
+        inode->lease.yield_ended();
         inode->end_lease();
         advance_(inode);
     }
@@ -391,6 +415,7 @@ void Leases::drop_expired() {
 void Leases::on_lost(InodeId ino) {
     const InodePtr inode = inodes_.find(ino);
     if (!inode || inode->lease.reclaiming()) return;
+    inode->lease.has_yielded() ? inode->yield_failed() : inode->lease.yield_ended();
     const bool beyond_buffer = inode->lease.is_exclusive() || inode->may_store();
     if (!inode->dirty() && !inode->unwritten.committing() && !beyond_buffer &&
         !inode->lease.forgotten()) {

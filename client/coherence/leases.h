@@ -69,6 +69,9 @@ public:
     // --- for opens and closes
     void take(const InodePtr& inode, uint64_t returns_then, const wire::MetaReplyT& reply);
     void return_lease(const InodePtr& inode);  // gives it back when all changes are flushed
+    // `done` is told whether the leader will protect the pages. `recall`: 0 if there is none.
+    void propose_yield(const InodePtr& inode, uint64_t recall, std::function<void(bool)> done);
+    void set_paused(bool is_paused) { is_paused_ = is_paused; }
     // A call waits for the file: its entries in the name log must not wait for the batch timer.
     void hurry_log(const Inode& inode);
     // Flushes idle shared files and returns their leases, so that a crash here delays nobody.
@@ -115,6 +118,7 @@ private:
     Flusher& flusher_;
     const Advance& advance_;
     const LeaseEvents events_;
+    bool is_paused_ = false;
     uint64_t files_lost_ = 0;  // with a lease that was given away
 };
 

@@ -1,8 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// Pages: the kernel has pages of a file only under a lease, and they go before the lease does. So
-// reads and mappings follow the writes of other mounts, and stores into a mapping overwrite none.
+// Pages: the kernel can use pages of a file only under a lease. So reads and mappings follow the
+// writes of other mounts, and stores into a mapping overwrite none.
 //
 //   I13  Two kernels never have a page that one of them may store into.
+//
+// The pages of an open file go before its lease does, unless the recall allows a *yield*
+// (inode/lease.h). Those of a closed file stay, and the next open compares their version
+// (inode/retained_pages.h). The kernel serves a cached read without a request, so the pages that are
+// not mapped also go when the session's leases expire.
 //
 // A store sends nothing. So where a handle is open for reading and writing, pages need the write
 // lease, which is then kept until it is recalled. Else any lease of the whole file will do, or
@@ -13,7 +18,8 @@
 // at once. A store into one waits or fails as a write does, and is a conflict if the file has
 // changed by then.
 //
-// Taking them back is a *sweep*, which writes dirty pages back and waits for locked ones. It spares
+// Stores are *collected* by a write-back that keeps the pages, because a direct read may have pinned
+// one as its buffer. Taking pages back is a *sweep*, which writes dirty pages back and waits for locked ones. It spares
 // the pages of queued reads, which are locked and empty. It begins after a moment, or a page could
 // be gone before its store [59 one page, two hosts]. inode/kernel_pages.h has its phases.
 //
@@ -34,6 +40,7 @@
 #pragma once
 
 #include "client/coherence/leases.h"
+#include "client/coherence/locks.h"
 
 namespace lumeofs::client {
 
@@ -44,12 +51,14 @@ public:
           Inodes& inodes,
           Leases& leases,
           Flusher& flusher,
+          Locks& locks,
           const Advance& advance)
         : loop_(loop),
           meta_(meta),
           inodes_(inodes),
           leases_(leases),
           flusher_(flusher),
+          locks_(locks),
           advance_(advance) {}
 
     // For Mount::advance(). `needs_sweep`: the write-back waits for the mapped pages.
@@ -60,6 +69,7 @@ public:
         drop_ = std::move(drop);
     }
     bool has_kernel() const { return bool(forget_); }
+    void set_kernel_files(KernelFiles files) { files_ = std::move(files); }  // else it sweeps
 
     using RaiseSize = std::function<void(InodeId, uint64_t size)>;
     void set_kernel_sizes(uint64_t page_bytes, RaiseSize raise) {
@@ -75,10 +85,13 @@ public:
               const Caller& caller,
               const Fetch& fetch,
               const Done<ReadData>& done);
+    void find_mapping(int32_t thread, InodeId ino, const KernelFiles::Found& done) const;
     // Around a write through them.
     void begin_write(const InodePtr& inode, StatusDone go);
     void begin_append(const InodePtr& inode, DataRange assumed, const FatePtr& fate, StatusDone go);
     void end_write(Inode& inode, DataRange range);
+    // The kernel has copied the bytes into its pages already, and may keep them after an error.
+    Done<uint64_t> drop_if_refused(InodeId ino, DataRange range, Done<uint64_t> done);
     // An append is taken in at `offset`. Its answer goes through the result.
     Done<uint64_t> appended(
         const InodePtr& inode, Way way, DataRange assumed, uint64_t offset, Done<uint64_t> done);
@@ -93,8 +106,9 @@ public:
     // A page goes back: with those writes laid over it.
     static Buffer under_passing(const Inode& inode, uint64_t offset, Buffer page);
 
-    // A handle was opened. `go` is told whether pages from before may stay.
-    void opened(const InodePtr& inode, bool still_right, const std::function<void(bool)>& go);
+    // `go` is told whether pages from before may stay.
+    void opened(const Handle& file, const std::function<void(bool)>& go);
+    void closed(const InodePtr& inode);  // its last handle
 
     // The stores of programs so far come here as writes. The caller may hold the kernel's lock of
     // the inode, but no page lock, and must not be a truncation.
@@ -103,12 +117,15 @@ public:
     void before_setattr(InodeId ino, const SetAttrs& attrs, const Task& done);
     // The kernel writes a page back. Its answer goes through the result.
     Done<uint64_t> track_write_back(const InodePtr& inode, Done<uint64_t> done);
+    // A page has exceeded a quota. The others are written too, and faults ask for room from now on.
+    void on_overdraft(const InodePtr& inode);
     // Under the write lease. An error if the write is of an unleased page that is out of date.
     Status check_unleased(const InodePtr& inode, Way way);
     // There may be stores that have not become writes here, other than into unleased pages.
-    static bool may_have_stores(const Inode& inode);
+    bool may_have_stores(const Inode& inode) const;
     // A handle could map it for writing. Without has_kernel(), nothing more is known.
     bool may_be_mapped(InodeId ino) const;
+    bool has_one_handle(InodeId ino) const;
     // Before a write lock ends. Other mounts that have the file open count on its stores as on
     // shared memory, also if this one dies.
     void write_back(const InodePtr& inode, const Task& done);
@@ -121,13 +138,14 @@ public:
     bool can_raise_sizes() const { return raise_ && !holds_reads_ && stale_.empty(); }
     void raise_size(InodeId ino, uint64_t size) { raise_(ino, size); }
 
-    // Of any lease. It is passed on, or to `overtaken` if an append call began during its sweep.
-    void on_recall(const wire::RecallT& recall, const Task& overtaken);
+    // Of any lease. It is passed on, or to `again` if an append call may have begun meanwhile.
+    void on_recall(const wire::RecallT& recall, const Task& again);
     // Leases that end without a recall. Other mounts do not wait for these sweeps; a program here
     // that gets a lock does.
     void on_read_leases_gone();
     void on_lease_gone(const InodePtr& inode);
-    void abandon(const InodePtr& inode);  // its handles and mappings fail
+    void abandon(const InodePtr& inode);                // its handles and mappings fail
+    static constexpr Nanos kTick = 500 * kMillisecond;  // at most
     void tick();
     void when_fresh(Task go);
 
@@ -137,24 +155,44 @@ public:
     // --- for a successor process (client/drain.h)
     void hold_reads(bool holds);          // those that would need a new lease
     bool give_up(const InodePtr& inode);  // true once they are gone
+    bool pass_on(const InodePtr& inode);  // true once they are gone, or left to the successor
+    bool are_passed_on(const Inode& inode) const;
+    void inherit(const InodePtr& inode);  // such pages; requires: `last_attr`
     // The kernel may have pages from a crashed client.
     void drop_inherited(const InodePtr& inode);
     bool any_stale() const { return !stale_.empty(); }
 
 private:
+    static constexpr Nanos kPagesKept = 2 * kMillisecond;
+    static constexpr Nanos kReadPatience = kSecond;
+
     struct Sweep {
         TimerId timer = 0;
         bool spoiled = false;  // reads were served meanwhile
     };
 
+    static void serve_queued(KernelPages& pages, const Status& status = {});
     uint64_t page_start(uint64_t offset) const { return offset - offset % page_bytes_; }
     DataRange last_partial_page(DataRange write) const;
     bool is_alone(const Inode& inode) const;
+    static bool is_unleased(const Inode& inode) {
+        return inode.pages.unleased_version() && !inode.lease.has_yielded();
+    }
     PageFacts facts_of(const Inode& inode) const;
     void ask_write(const InodePtr& inode);
     void ask_shared(const InodePtr& inode);
     void serve_unleased(const InodePtr& inode);
     void granted(const InodePtr& inode, KernelPages::Cover cover, const Status& status);
+    Fetch checked(const InodePtr& inode, int32_t thread, const Fetch& fetch);
+    void ended_early(const InodePtr& inode, uint64_t end, bool may_be_overtaken);
+    void cover_with_lease(const InodePtr& inode);
+    void drop_outdated(const InodePtr& inode, const Task& done);
+
+    // --- page_recalls.cc
+    void collect(const InodePtr& inode, const Task& done, int rounds = 2);
+    bool may_yield(const Inode& inode) const;
+    void prepare_yield(const InodePtr& inode, uint64_t recall, Task agreed, Task refused);
+    void evict_expired();
     void take_back(const InodePtr& inode, Task gone = {});
     void end_batch(const InodePtr& inode);
     void drop_stale(const InodePtr& inode);
@@ -167,12 +205,15 @@ private:
     Inodes& inodes_;
     Leases& leases_;
     Flusher& flusher_;
+    Locks& locks_;
     const Advance& advance_;
     ForgetPages forget_, drop_;
     RaiseSize raise_;
+    KernelFiles files_;
     uint64_t page_bytes_ = kBlockSize;
     uint64_t last_number_ = 0;  // of reads, write-backs and writes that pass
     uint64_t read_lease_ends_ = 0;
+    size_t evictions_ = 0;  // in progress
     bool holds_reads_ = false;
     std::set<const Inode*> stale_;  // until their sweeps end
     std::vector<Task> wait_for_fresh_;

@@ -247,15 +247,35 @@ Quotas::Verdict Quotas::judge_page(const Inode& inode, DataRange range, Asked as
     const auto lacks_room = [&](InodeId id) {
         return growth != 0 && accounts_.at(id).uncommitted + growth > accounts_.at(id).room.bytes();
     };
+    Verdict verdict = Verdict::fits;
     for (const InodeId id : accounts) {
-        if (lacks_room(id) && accounts_.at(id).overdraft == 0)
-            return asked && accounts_.at(id).is_overdrawn ? Verdict::refused : Verdict::ask;
+        const Account& account = accounts_.at(id);
+        if (!lacks_room(id) || account.overdraft != 0) continue;
+        if (!account.is_overdrawn || !(asked || inode.pages.is_overdrawn())) return Verdict::ask;
+        verdict = Verdict::overdrawn;
     }
     for (const InodeId id : accounts) {
         if (lacks_room(id)) accounts_.at(id).overdraft = excess(accounts_.at(id).overdraft, growth);
     }
     accept(inode, range, asked);
-    return Verdict::fits;
+    return verdict;
+}
+
+void Quotas::admit_fault(const InodePtr& inode, DataRange range, const StatusDone& done) {
+    if (!inode->held || inode->held->quota_accounts.empty()) return done(Status());
+    range.length = std::min(range.length, excess(inode->held->size, range.offset));
+    const uint64_t growth = growth_by(*inode->held, range, {});
+    const auto has_room = [&](InodeId id) {
+        const Account& account = accounts_.at(id);
+        return account.uncommitted + growth <= account.room.bytes() || account.overdraft != 0;
+    };
+    if (growth == 0 || std::ranges::all_of(inode->held->quota_accounts, has_room))
+        return done(Status());
+    ask_for_page(inode, range, [=, this](Asked asked) {
+        if (!asked) inode->pages.quota_overdrawn(false);
+        const bool grows = asked && inode->held && growth_by(*inode->held, range, asked) != 0;
+        done(grows ? Status(Errc::dquot) : Status());
+    });
 }
 
 void Quotas::ask_for_page(const InodePtr& inode,

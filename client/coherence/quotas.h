@@ -43,18 +43,20 @@ public:
     void on_attached();  // another leader may count its log anew
     wire::QuotaRoom room(InodeId account) const { return accounts_.at(account).room; }
 
-    enum class Verdict : uint8_t { fits, ask, refused };
+    enum class Verdict : uint8_t { fits, ask, refused, overdrawn };
     // Set if the leader was asked just now: so many bytes of the range take space already.
     using Asked = std::optional<uint64_t>;
     // `range` is to be written or reserved. Growth that fits is counted. Requires: the write lease.
     Verdict judge(const Inode& inode, DataRange range, Asked asked);
     void ask(const InodePtr& inode, DataRange range, const std::function<void(Asked)>& then);
-    // For a page of a mapping, whose stores have returned already. It is refused only when a quota
-    // is exceeded by kOverdraftMax, and it waits for no flush, as a flush may wait for it.
+    // For a page of a mapping, whose stores have returned already. It is never refused, and it waits
+    // for no flush, as a flush may wait for it. `overdrawn`: a quota is exceeded by kOverdraftMax.
     Verdict judge_page(const Inode& inode, DataRange range, Asked asked);
     void ask_for_page(const InodePtr& inode,
                       DataRange range,
                       const std::function<void(Asked)>& then);
+    // Errc::dquot for a fault in a hole, while a quota is exceeded by kOverdraftMax.
+    void admit_fault(const InodePtr& inode, DataRange range, const StatusDone& done);
     void count_growth(const Inode& inode);  // that did not directly follow judge()
     // After a write. A commit that begins in time lets a writer stream.
     void commit_if_due(const InodePtr& inode);

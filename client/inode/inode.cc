@@ -46,6 +46,16 @@ PageFacts Inode::page_facts() const {
             .is_writing = unsaved() || lease.writes()};
 }
 
+std::optional<PageVersion> Inode::clean_version() const {
+    if (!held || dirty() || unwritten.committing()) return std::nullopt;
+    return PageVersion::of(held->attr);
+}
+
+void Inode::pages_diverged() {
+    retained.invalidated();
+    pages.became_stale();
+}
+
 void Inode::note_writer(int32_t pid, const std::optional<CopyOwner>& user) {
     if (!dirty() || unwritten.has_only_mark()) writers.clear();
     writers.add(pid, user);
@@ -55,6 +65,8 @@ void Inode::adopt_grant(const wire::MetaReplyT& reply, bool shared) {
     // Our changes stay; what was committed may have changed.
     const bool again = lease.forgotten() && dirty();
     const bool was_partial = lease.partial();
+    const bool had_pages = has_exclusive_pages() && !retained.is_unknown();
+    if (held) retained.lease_ended(PageVersion::of(held->attr));
     lease.granted(reply.lease, shared, ChunkSpan::of(reply));
     if (lease.partial()) unwritten.leave_log();
     if (!again) {
@@ -66,6 +78,9 @@ void Inode::adopt_grant(const wire::MetaReplyT& reply, bool shared) {
     held->attr.version = 0;
     held->grower = false;
     if (reply.attr) learn(*reply.attr);
+    lease.partial() ? retained.invalidated() : retained.lease_began(PageVersion::of(held->attr));
+    if (had_pages && (!retained.is_current() || !retained.outdated().empty())) pages_diverged();
+    if (lease.writes()) pages.version_leased(held->attr.data_version);
     held->adopt_layout(reply);
     held->learn_quota(reply);
     if (was_partial) held->size = std::max(held->size, held->attr.size);
@@ -82,7 +97,10 @@ void Inode::end_lease() {
     lease.ended();
     ++serial;
     extents.reset();
+    retained.lease_ended(clean_version());
     if (!held) return;
+    if (lease.yielded() == wire::LeaseMode::write) pages.served_unleased(held->attr.data_version);
+    kernel_size.size_known(held->size);
     last_attr = held->attr;
     use.lease_ended(!held->quota_accounts.empty());
     held->cache.clear();
@@ -100,6 +118,9 @@ void Inode::learn(const wire::AttrT& attr) {
     // If another session holds the file's end, the size in a reply may not be committed yet.
     const uint64_t size =
         lease.span().has_end() || held->attr.size == 0 ? attr.size : held->attr.size;
+    // A read lease that has expired has not protected the pages.
+    if (retained.is_current() && !lease.writes() && attr.data_version != held->attr.data_version)
+        pages_diverged();
     held->attr = to_attr(attr);
     held->attr.size = size;
     held->attr_known = true;
@@ -182,6 +203,7 @@ std::string Inode::describe() const {
     flag(lease.shared(), "shared");
     flag(lease.partial(), "partial");
     flag(lease.forgotten(), "forgotten");
+    flag(lease.has_yielded(), "yielded");
     flag(lease.returning(), "winding");
     flag(lease.releasing(), "releasing");
     flag(lease.busy(), "busy");

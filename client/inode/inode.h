@@ -4,7 +4,8 @@
 //   Opens        the handles, and the leader's record of them
 //   Lease        the lease, and the operations that wait for it
 //   Unwritten    the changes that the cluster does not have yet
-//   KernelPages  the kernel's cached pages; PageBatch has those that must be written together
+//   KernelPages  the kernel's cached pages; PageBatch has those that must be written together,
+//                and RetainedPages those that outlast a lease
 // Held is what is known of the file, and lasts as long as the lease. Pure; single-thread: the loop.
 #pragma once
 
@@ -26,6 +27,7 @@
 #include "client/inode/lease_use.h"
 #include "client/inode/opens.h"
 #include "client/inode/page_batch.h"
+#include "client/inode/retained_pages.h"
 #include "client/inode/unwritten.h"
 #include "client/inode/writers.h"
 
@@ -53,6 +55,7 @@ struct Inode {
     Writers writers;
     HandleId last_writer = 0;  // that was opened; it may be closed
     KernelPages pages;
+    RetainedPages retained;
     PageBatch page_batch;
     KernelSize kernel_size;
 
@@ -81,8 +84,13 @@ struct Inode {
     bool has_exclusive_pages() const { return pages.cover() == KernelPages::Cover::exclusive; }
     // Programs may store into them, and nobody is told.
     bool may_store() const {
-        return has_exclusive_pages() && lease.writes() && opens.has_mappers();
+        const bool is_ours = lease.writes() || lease.yielded() == wire::LeaseMode::write;
+        return has_exclusive_pages() && is_ours && opens.has_mappers();
     }
+    std::optional<PageVersion> page_version() const { return retained.version(clean_version()); }
+    std::optional<PageVersion> clean_version() const;  // of the leased file, if all is committed
+    void pages_diverged();                             // from the file: none of them may stay
+    void yield_failed() { lease.yield_ended(), pages_diverged(); }
     // Below this offset, there may be stores into a mapping that have not become writes here yet.
     // That outlasts may_store() while a lost lease is taken again, and after a restart.
     uint64_t pending_stores_end() const {
@@ -151,10 +159,6 @@ struct Handle {
     bool cached = false;      // reads go through the kernel's pages
     Nanos closing_until = 0;  // a descriptor was closed; if it was the last, we hear of it by then
     ReadAhead read_ahead;
-    // The versions known at the open: if they still hold at the end, the kernel's pages are of
-    // them.
-    uint64_t version_at_open = 0;
-    uint64_t serial_at_open = 0;
     std::optional<Listing> listing;  // directories
 
     bool may_map() const { return (flags & OpenMode::kAccess) == 2; }  // and store

@@ -41,16 +41,32 @@ bool Inodes::tracks(InodeId ino) const {
 
 InodePtr Inodes::obtain(InodeId ino) {
     InodePtr& inode = inodes_[ino];
-    if (!inode) inode = cached_.take(ino);
+    if (inode) return inode;
+    inode = cached_.take(ino);
     if (!inode) inode = unlisted(ino);
+    inode->retained.restored(page_versions_.take(ino));
+    if (inode->held) inode->retained.lease_began(PageVersion::of(inode->held->attr));
     return inode;
+}
+
+void Inodes::deactivate(const Inode& inode) {
+    if (!inodes_.contains(inode.ino)) return;
+    if (const auto version = inode.page_version()) page_versions_.set(inode.ino, *version);
+    inodes_.erase(InodeId(inode.ino));
+}
+
+void Inodes::kernel_forgot(InodeId ino) {
+    page_versions_.take(ino);
+    const auto active = inodes_.find(ino);
+    if (active != inodes_.end() && active->second->opens.handles() == 0)
+        active->second->retained.invalidated();
 }
 
 void Inodes::forget(const InodePtr& inode) {
     if (find(inode->ino) != inode) return;
     given_up(inode->ino);
     cached_.take(inode->ino);
-    inodes_.erase(inode->ino);
+    deactivate(*inode);
 }
 
 void Inodes::lose(const InodePtr& inode) {
@@ -63,12 +79,14 @@ Inodes::Table Inodes::lose_all() {
     drop_cached();
     for (const auto& [ino, inode] : inodes_) inode->lease.file_lost();
     given_up_.clear();
+    page_versions_.clear();  // metadata that was restored counts its versions again
     return std::exchange(inodes_, {});
 }
 
 void Inodes::cache(const InodePtr& inode, Nanos now) {
-    cached_.add(inode, now);
-    inodes_.erase(inode->ino);
+    const InodePtr closed = inode;  // the table may own the reference
+    deactivate(*closed);
+    cached_.add(closed, now);
 }
 
 void Inodes::evict(InodeId ino) {

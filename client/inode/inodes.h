@@ -71,7 +71,8 @@ public:
     void skip_handles_to(HandleId last) { last_handle_ = last; }
     void restore_handle(const HandlePtr& handle) { handles_[handle->id] = handle; }
 
-    PageVersions& page_versions() { return page_versions_; }
+    PageVersions& page_versions() { return page_versions_; }  // of the files that are not in all()
+    void kernel_forgot(InodeId ino);
     Losses& losses() { return losses_; }
     const Losses& losses() const { return losses_; }
     bool any_unwritten() const;  // a file is dirty, or has lost data
@@ -85,6 +86,8 @@ public:
     bool wait_for_cut(InodeId ino, const Task& open);  // false: none is under way
 
 private:
+    void deactivate(const Inode& inode);
+
     struct Cuts {
         int running = 0;
         std::vector<Task> waiting;

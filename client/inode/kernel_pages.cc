@@ -88,7 +88,10 @@ void KernelPages::pages_inherited(Cover cover) {
 }
 
 void KernelPages::last_handle_closed() {
-    if (!has_sweep()) cover_ = Cover::none;
+    if (has_sweep()) return;
+    cover_ = Cover::none;
+    is_stale_ = is_overdrawn_ = false;
+    unleased_version_.reset();
 }
 
 // --- sweeps

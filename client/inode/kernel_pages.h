@@ -97,6 +97,9 @@ public:
         last_failure_ = why;
     }
     void stores_inherited() { has_stores_ = true; }  // from the previous client
+    void collection_began() { ++collections_; }      // the kernel is asked for its dirty pages
+    void collection_ended() { --collections_; }
+    void quota_overdrawn(bool is_overdrawn) { is_overdrawn_ = is_overdrawn; }  // by such a page
 
     // --- events of leases
     void lease_requested() { is_lease_requested_ = true; }
@@ -105,6 +108,10 @@ public:
     bool lease_decided(Cover cover, Nanos now);
     void shared_recalled(uint64_t last_grant);
     void lease_revoked() { is_revoked_ = true; }
+    void file_leased() { cover_ = Cover::exclusive; }  // requires: they are covered
+    void writes_refused(bool are_refused) { are_writes_refused_ = are_refused; }  // by the volume
+    void became_stale() { is_stale_ = is_covered(); }
+    bool take_staleness() { return std::exchange(is_stale_, false); }
     bool version_requested() {
         return !std::exchange(is_version_requested_, true);
     }  // false: twice
@@ -132,6 +139,9 @@ public:
     bool is_sweep_awaited() const { return !sweep_waiters_.empty(); }
     // The sweep ends the write lease, unless an append is served first.
     bool is_revoked() const { return is_revoked_; }
+    bool is_collecting() const { return collections_ > 0; }
+    bool is_overdrawn() const { return is_overdrawn_; }
+    bool are_writes_refused() const { return are_writes_refused_; }
     bool is_lease_requested() const { return is_lease_requested_; }
     bool are_gone() const { return !is_covered() && !has_sweep() && !is_lease_requested_; }
     Nanos since() const { return since_; }             // the grant, or the beginning of the sweep
@@ -160,6 +170,10 @@ private:
     bool is_lease_requested_ = false;
     bool is_version_requested_ = false;
     bool has_stores_ = false;
+    bool is_stale_ = false;
+    bool is_overdrawn_ = false;
+    bool are_writes_refused_ = false;
+    uint32_t collections_ = 0;
     uint32_t writes_ = 0;
     Nanos since_ = 0;
     uint64_t last_recalled_grant_ = 0;

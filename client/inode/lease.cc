@@ -19,7 +19,7 @@ LeaseStep Lease::next_step(const LeaseFacts& facts) const {
     if (returning() && !facts.needs_commit) return send_return;
     if (forgotten()) return request_or_wait;
     if (returning()) return wait;  // for the last commit
-    if (waiters_.empty()) return idle;
+    if (waiters_.empty()) return has_yielded() && !facts.is_paused ? request_or_wait : idle;
     if (!writes()) return request_or_wait;
     if (!span_.contains(waiters_.front().span)) return begin_return;
     return facts.is_session_valid ? run_waiter : wait;
@@ -39,6 +39,7 @@ bool Lease::busy() const {
 
 void Lease::granted(wire::LeaseMode mode, bool shared, ChunkSpan span) {
     mode_ = mode;
+    yielded_ = wire::LeaseMode::none;
     shared_ = shared || !span.whole();
     span_ = span;
     standing_ = Standing::confirmed;
@@ -59,11 +60,18 @@ void Lease::commit_refused() {
 
 void Lease::return_sent() {
     is_revoked_ = false;
+    yields_to_.reset();
     ++returns_;
     ++unanswered_returns_;
 }
 
+void Lease::yield_ended() {
+    yields_to_.reset();
+    yielded_ = wire::LeaseMode::none;
+}
+
 void Lease::ended() {
+    if (std::exchange(yields_to_, std::nullopt) && held() && !lost_) yielded_ = mode_;
     phase_ = Phase::none;
     standing_ = Standing::confirmed;
     mode_ = wire::LeaseMode::none;
@@ -74,6 +82,7 @@ void Lease::ended() {
 void Lease::leader_forgot() {
     if (lost_) return;
     commit_refused();
+    yields_to_.reset();
     mode_ = wire::LeaseMode::none;
     standing_ = std::max(standing_, Standing::forgotten);
 }

@@ -8,6 +8,9 @@
 //              the last commit is sent, and ends the lease   -> releasing: it must not be used
 //   releasing  that commit is answered                       -> none; if it is refused: returning
 //
+// A lease that ends after yield_agreed() is *yielded*: the leader still protects the kernel's pages,
+// and the lease is requested again at once (F9).
+//
 // Three things can happen in any of these phases:
 //   forgotten  The leader does not know the lease. It is requested again before anything else is
 //              sent for the file.
@@ -25,6 +28,7 @@
 #pragma once
 
 #include <list>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -49,12 +53,13 @@ struct LeaseFacts {
     bool needs_commit = false;       // the lease cannot be returned without one
     bool change_unanswered = false;  // a commit or an allocation is in flight
     bool is_session_valid = true;
+    bool is_paused = false;  // for a live upgrade: a yielded lease is left to the successor
 };
 
 enum class LeaseStep : uint8_t {
     wait,
     fail_waiters,  // the file is lost
-    request,       // the write lease
+    request,       // the write lease, or a yielded one
     send_return,
     begin_return,  // the lease does not cover the next operation
     run_waiter,
@@ -99,6 +104,13 @@ public:
     void close_sent() { ++returns_; }  // it returns the lease too
     void ended();
 
+    // --- events of a yield
+    bool yield_proposed() { return !std::exchange(is_yield_proposed_, true); }  // false: twice
+    void yield_answered() { is_yield_proposed_ = false; }
+    void yield_agreed(uint64_t recall) { yields_to_ = recall; }
+    void yield_inherited(wire::LeaseMode mode) { yielded_ = mode; }
+    void yield_ended();  // the pages are gone, or no longer protected
+
     // --- events of failures
     void leader_forgot();               // ignored if the file is lost
     void reclaim_began(Reclaim scope);  // it ends with granted() or ended()
@@ -140,6 +152,11 @@ public:
     bool busy() const;  // it is being requested or returned
     bool is_revoked() const { return is_revoked_; }
     bool is_recalled() const { return is_revoked_ || !flush_recalls_.empty(); }
+    bool will_yield() const { return yields_to_.has_value(); }
+    bool yields_to(uint64_t recall) const { return yields_to_ == recall; }
+    bool is_yield_proposed() const { return is_yield_proposed_; }
+    wire::LeaseMode yielded() const { return yielded_; }
+    bool has_yielded() const { return yielded_ != wire::LeaseMode::none; }
     uint64_t returns() const { return returns_; }
     uint64_t commit_request() const { return commit_request_; }  // 0: it is in the name log
 
@@ -166,6 +183,9 @@ private:
     Standing standing_ = Standing::confirmed;
     Exclusive exclusive_ = Exclusive::none;
     wire::LeaseMode mode_ = wire::LeaseMode::none;
+    wire::LeaseMode yielded_ = wire::LeaseMode::none;
+    std::optional<uint64_t> yields_to_;  // the recall
+    bool is_yield_proposed_ = false;
     ChunkSpan span_;
     bool shared_ = false;
     bool lost_ = false;

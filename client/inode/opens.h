@@ -94,6 +94,7 @@ public:
     void open_in_doubt() {
         is_registered_ = true;
     }  // it may have taken effect, and needs a Release
+    void writer_yielded(bool has) { has_yielding_writer_ = has; }  // to the last Open
     void create_granted(bool writes, bool is_new);
     void release_sent();
 
@@ -135,6 +136,8 @@ public:
     bool has_request() const { return has_request_; }
     std::optional<Nanos> lingers_until() const { return lingers_until_; }
 
+    // Another mount has kept its pages, and would lose them to a read through ours.
+    bool has_yielding_writer() const { return has_yielding_writer_; }
     bool is_new() const { return is_new_; }  // created here, and its writers are still open
     bool was_read() const { return was_read_; }
     // Since the last write. The kernel reports the last close of a handle late.
@@ -155,6 +158,7 @@ private:
     Record writing_ = Record::none;
     Record execution_ = Record::none;
     bool is_cacheable_ = false;
+    bool has_yielding_writer_ = false;
 
     bool has_request_ = false;
     OpenUse requested_;

@@ -3,18 +3,21 @@
 
 namespace lumeofs::client {
 
-uint64_t PageVersions::of(InodeId ino) {
-    const Entry* entry = entries_.find(ino);
-    return entry ? entry->version : 0;
-}
-
-void PageVersions::set(InodeId ino, uint64_t version) {
+void PageVersions::set(InodeId ino, PageVersion version) {
     entries_.put({ino, version});
     update_account();
 }
 
-void PageVersions::forget(InodeId ino) {
-    if (entries_.take(ino)) update_account();
+std::optional<PageVersion> PageVersions::take(InodeId ino) {
+    const std::optional<Entry> entry = entries_.take(ino);
+    if (!entry) return std::nullopt;
+    update_account();
+    return entry->version;
+}
+
+void PageVersions::clear() {
+    entries_ = {};
+    update_account();
 }
 
 void PageVersions::update_account() {
@@ -24,7 +27,7 @@ void PageVersions::update_account() {
 
 void PageVersions::evict(uint64_t bytes) {
     const uint64_t target = account_.bytes() - std::min(account_.bytes(), bytes);
-    while (account_.bytes() > target) forget(entries_[random_.below(entries_.size())].ino);
+    while (account_.bytes() > target) take(entries_[random_.below(entries_.size())].ino);
 }
 
 }  // namespace lumeofs::client

@@ -156,7 +156,7 @@ void DirectoryPrefetch::fetch(InodeId ino) {
             inode->opened_ahead = listed && listed->use == Use::prefetched;
             if (!inode->opens.is_cacheable()) credit_ = 0;  // this leader shares no read leases
             if (inode->lease.mode() == wire::LeaseMode::read && !inode->held->small() &&
-                !files_.kernel_pages_hold(*inode))
+                !inode->retained.is_current())
                 reader_.prefetch(inode, 0, std::min(inode->held->size, kPrefetchedBytesMax));
             files_.release(file->handle);
         });

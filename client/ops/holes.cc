@@ -84,8 +84,8 @@ bool Holes::may_cache(const Inode& inode) const {
            meta_.lease_valid() && !inode.dirty() && !inode.busy();
 }
 
-// A mapping may have changed what the servers know as a hole [104 stores in a hole]. Collecting the
-// stores empties the kernel's cache of the file, so only a hole that may have pages leads to that.
+// A mapping may have changed what the servers know as a hole [104 stores in a hole]. Only a hole
+// that may have pages is worth a write-back.
 void Holes::lseek(
     const Caller& caller, const HandlePtr& file, uint64_t offset, Seek what, Done<uint64_t> done) {
     const uint64_t stores_end = file->inode->pending_stores_end();

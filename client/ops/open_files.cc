@@ -18,12 +18,20 @@ constexpr uint32_t kOpenExecute = static_cast<uint32_t>(wire::OpenFlags::execute
 constexpr Nanos kLinger = 100 * kMillisecond;  // with a lease: opening it again costs nothing
 constexpr Nanos kGatherReleases = 5 * kMillisecond;
 constexpr uint64_t kCachedSizeMax = kChunkSize;
+constexpr uint64_t kSmallPagesMax = uint64_t{256} << 10;
 constexpr size_t kLingeringMax = 1024;
 constexpr Nanos kPauseAfterRefusedBatch = 10 * kSecond;
 // In a stopped cluster a writer waits outside the queue of Opens, so that readers can pass it.
 constexpr Nanos kPauseWhileStopped = 250 * kMillisecond;
 
 bool wants_write(uint32_t flags) { return (flags & OpenMode::kAccess) != 0; }
+
+// Pages stay only under a lease, so the next one is worth a wait. Those of a small file are not.
+bool keeps_pages_after_return(const Inode& inode) {
+    return (inode.lease.returning() || inode.lease.releasing()) && !inode.dirty() &&
+           !inode.pages.is_covered() && inode.retained.is_current() &&
+           inode.held->size > kSmallPagesMax;
+}
 
 uint32_t open_flags_of(OpenUse use) {
     return (use.writes ? kOpenWrite : kOpen) | (use.executes ? kOpenExecute : 0);
@@ -65,6 +73,10 @@ void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Ope
     }
     const uint32_t as_stored = inodes_.losses().was_open_at_loss(ino) ? OpenMode::kAsStored : 0;
     const InodePtr inode = inodes_.obtain(ino);
+    if (!opens_direct(flags) && keeps_pages_after_return(*inode)) {
+        inode->lease.reader_queued([=, this] { open(caller, ino, flags, done); });
+        return leases_.hurry_log(*inode);
+    }
     const auto known = [=, this](const Status& status) {
         if (status.code() == Errc::no_session || inode->is_lost()) {
             return open(caller, ino, flags, done);  // the next one
@@ -93,8 +105,9 @@ void OpenFiles::open_ahead(const std::vector<InodeId>& files) {
         Opens& opens = batch.emplace_back(inodes_.obtain(ino))->opens;
         batch.back()->opened_ahead = true;
         opens.operation_began();
-        opens.request_queued(
-            [&] { op.batch.emplace_back(ino.value, paged_version(ino)); });  // runs at once
+        opens.request_queued([&] {
+            op.batch.emplace_back(ino.value, paged_version(*batch.back()));
+        });  // runs at once
     }
     meta_.session_request(std::move(op), [this, batch](const MetaAnswer& answer) {
         if (!answer.status.is_ok()) no_batches_until_ = loop_.now() + kPauseAfterRefusedBatch;
@@ -152,7 +165,7 @@ void OpenFiles::make_known(const InodePtr& inode, uint32_t flags, StatusDone don
         Opens& opens = inode->opens;
         // One that was only not yet released is opened anew if it has no lease: it may get one.
         const bool usable = opens.handles() > 0 || inode->lease.writes() ||
-                            (inode->lease.held() && meta_.lease_valid());
+                            (!use.writes && inode->lease.held() && meta_.lease_valid());
         const bool is_lost = inode->is_lost();
         if (is_lost || (opens.covers(use) && usable && !inode->lacks_data())) {
             done(is_lost ? Status(Errc::no_session, "the session was ended") : ok_status());
@@ -164,11 +177,12 @@ void OpenFiles::make_known(const InodePtr& inode, uint32_t flags, StatusDone don
         opens.open_sent(use);
         op.shares = true;
         const bool for_pages = !opens_direct(flags) || (flags & OpenMode::kInternal) != 0;
-        if (!use.writes && for_pages) op.paged_version = paged_version(inode->ino);
+        if (!use.writes && for_pages) op.paged_version = paged_version(*inode);
         const uint64_t times = inode->lease.returns();
         meta_.session_request(op, [=, this, is_own = inode->dirty()](const MetaAnswer& answer) {
             if (answer.status.is_ok() && !inode->is_lost()) {
                 inode->opens.open_granted(use, answer.reply.cacheable);
+                inode->opens.writer_yielded(answer.reply.yields);
                 leases_.take(inode, times, answer.reply);
                 locks_.opened(inode->ino, answer.reply);
             }
@@ -204,10 +218,12 @@ void OpenFiles::add_handle(const InodePtr& inode,
     // of an append-only file.
     const bool no_pages =
         attributes_.atimes().is_strict() || (inode->shown().flags & InodeFlags::kAppendOnly) != 0;
-    const bool written_past =
-        no_pages || (file->writer ? file->may_map() && !alone : inode->opens.has_direct_writers());
+    const bool has_writer = inode->opens.has_direct_writers() ||
+                            (inode->opens.has_yielding_writer() && !inode->lease.held());
+    const bool written_past = no_pages || (file->writer ? file->may_map() && !alone : has_writer);
     file->cached = !opens_direct(flags) && !written_past;
     if (inode->opens.handles() == 0) inode->kernel_size.size_observed(inode->shown().size);
+    inode->kernel_size.size_known(inode->shown().size);
     const HandleId id = inodes_.open_handle(file);
     inode->opens.handle_opened(file->kind());
     if (file->writer) inode->last_writer = id;
@@ -217,20 +233,20 @@ void OpenFiles::add_handle(const InodePtr& inode,
     }
     if (created.data_pending)
         inodes_.losses().buffered(caller, *file, (flags & OpenMode::kAppend) != 0);
-    auto answer = [=](bool keep_cache) {
+    auto answer = [=, this](bool keep_cache) {
+        // Its reads may all be served by the kernel.
+        constexpr uint32_t kNoReader = OpenMode::kAccess | OpenMode::kNoAtime | OpenMode::kInternal;
+        if (keep_cache && (flags & kNoReader) == 0) attributes_.was_read(inode->ino);
         Opened opened;
         opened.attr = inode->shown();
         opened.handle = id;
         opened.direct_io = opens_direct(flags);
         opened.written_past = written_past;
         opened.keep_cache = keep_cache;
-        file->version_at_open = opened.attr.version;
-        file->serial_at_open = inode->serial;
         done(opened);
     };
     prepare(file, caller, [=, this](const Status& status) {
-        if (status.is_ok())
-            return pages_.opened(inode, file->cached && kernel_pages_hold(*inode), answer);
+        if (status.is_ok()) return pages_.opened(*file, answer);
         release(id);
         done(status);
     });
@@ -276,31 +292,9 @@ void OpenFiles::check_reader(const Handle& file, const Caller& caller, const Sta
     });
 }
 
-// The kernel has pages of the file as it is now: they were read under leases that ended with no
-// other version than they had begun with, and nobody has changed the file since. Every change has a
-// new version, our own too, so that it does not matter what happened to the file in between.
-// A read that is to move the atime must come here.
-bool OpenFiles::kernel_pages_hold(const Inode& inode) const {
-    const uint64_t version = inodes_.page_versions().of(inode.ino);
-    return version != 0 && leases_.knows_attr(inode) && !inode.dirty() &&
-           version == inode.held->attr.version && !attributes_.atimes().is_due(inode.held->attr);
-}
-
-// The version at which an open needs no inline data, because no read is expected. 0: none.
-uint64_t OpenFiles::paged_version(InodeId ino) const {
-    const uint64_t version = pages_.has_kernel() ? inodes_.page_versions().of(ino) : 0;
-    const std::optional<Attr> attr = version != 0 ? names_.attr(ino) : std::nullopt;
-    return attr && attributes_.atimes().is_due(*attr) ? 0 : version;
-}
-
-// At the end of a handle whose reads went through the kernel's pages.
-void OpenFiles::note_kernel_pages(const Handle& file) {
-    const Inode& inode = *file.inode;
-    const bool one_version = leases_.knows_attr(inode) && !inode.dirty() &&
-                             file.serial_at_open == inode.serial &&
-                             file.version_at_open == inode.held->attr.version;
-    if (!one_version) return inodes_.page_versions().forget(inode.ino);
-    inodes_.page_versions().set(inode.ino, inode.held->attr.version);
+// The data version at which an open needs no inline data, because no read is expected. 0: none.
+uint64_t OpenFiles::paged_version(const Inode& inode) const {
+    return pages_.has_kernel() ? inode.page_version().value_or(PageVersion()).rewrites : 0;
 }
 
 void OpenFiles::create(const Caller& caller,
@@ -389,9 +383,8 @@ void OpenFiles::release(HandleId id) {
     inodes_.close_handle(id);
     if (file->is_view()) return;
     inodes_.losses().released(*file);
-    if (file->cached) note_kernel_pages(*file);
     file->inode->opens.handle_closed(file->kind());
-    if (file->inode->opens.handles() == 0) file->inode->pages.last_handle_closed();
+    if (file->inode->opens.handles() == 0) pages_.closed(file->inode);
     locks_.handle_closed(file->ino, id);
     const InodePtr inode = inodes_.find(file->ino);  // another one, if ours was lost
     if (!inode) return;

@@ -58,8 +58,7 @@ public:
         if (file.writer) file.inode->opens.writer_descriptor_closed();
     }
     void release(HandleId id);
-    bool kernel_pages_hold(const Inode& inode) const;
-    void kernel_forgot(InodeId ino) { inodes_.page_versions().forget(ino); }
+    void kernel_forgot(InodeId ino) { inodes_.kernel_forgot(ino); }
     // The leader asks whether the file is being executed, or is open for writing (F7).
     void report_use(const wire::RecallT& question, bool has_waited = false);
 
@@ -94,8 +93,7 @@ private:
     void linger(const InodePtr& inode);
     void run_lingering();
     void send_releases();
-    uint64_t paged_version(InodeId ino) const;
-    void note_kernel_pages(const Handle& file);
+    uint64_t paged_version(const Inode& inode) const;
 
     Loop& loop_;
     MetaClient& meta_;

@@ -43,6 +43,7 @@ void SizeWatch::look_up(const InodePtr& inode) {
 
 void SizeWatch::found(Inode& inode, uint64_t size) {
     if (!is_only_read(inode) || !pages_.can_raise_sizes()) return;
+    inode.kernel_size.size_known(size);
     if (inode.kernel_size.size_observed(size) && size > 0) pages_.raise_size(inode.ino, size);
 }
 

@@ -200,6 +200,7 @@ void Space::check_quota(const JobPtr& job, Quotas::Asked asked) {
     const DataRange left{job->from, (job->has_fitted ? job->step_end : job->end) - job->from};
     switch (quotas_.judge(*job->inode, left, asked)) {
         case Quotas::Verdict::fits: job->has_fitted = true; return reserve(job);
+        case Quotas::Verdict::overdrawn:
         case Quotas::Verdict::refused: return end_step(job, Status(Errc::dquot));
         case Quotas::Verdict::ask: break;
     }

@@ -27,9 +27,10 @@ Done<uint64_t> Writer::track_pages(const HandlePtr& file, Way way, Done<uint64_t
     if (way == Way::of_page) {
         done = pages_.track_write_back(inode, std::move(done));
         return [this, file, done = std::move(done)](const Result<uint64_t>& written) {
-            if (!written) losses_.lose_data(*file->inode, written.code(), file->id);
-            if (!written && batches_pages(*file->inode)) {
-                file->inode->page_batch.write_failed();
+            if (!written) {
+                losses_.lose_data(*file->inode, written.code(), file->id);
+                file->inode->pages_diverged();
+                if (batches_pages(*file->inode)) file->inode->page_batch.write_failed();
                 advance_(file->inode);
             }
             done(written);
@@ -145,6 +146,7 @@ void Writer::accept(const Caller& caller,
         : job.way == Way::of_page ? quotas_.judge_page(*inode, {offset, size}, job.quota_asked)
                                   : quotas_.judge(*inode, {offset, size}, job.quota_asked);
     if (verdict == Quotas::Verdict::refused) return done(Errc::dquot);
+    if (verdict == Quotas::Verdict::overdrawn) pages_.on_overdraft(inode);
     if (verdict == Quotas::Verdict::ask) return ask_quotas(caller, file, job, {offset, size}, done);
     // The inode must name this session before data is acknowledged that the empty file lacks (R3).
     if (held.is_unknown_writer() && !job.announced && job.way != Way::of_page) {
@@ -161,6 +163,8 @@ void Writer::accept(const Caller& caller,
     inode->note_writer(job.way == Way::of_page ? 0 : caller.pid, file->owner);
     held.written_by(caller);
     inode->opens.data_written();
+    if (job.way != Way::of_page && !inode->pages.is_covered())
+        inode->retained.written({offset, size}, held.size);
     inode->write(
         offset,
         job.way == Way::of_page ? Pages::under_passing(*inode, offset, job.data) : job.data,

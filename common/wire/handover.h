@@ -13,7 +13,7 @@
 namespace lumeofs::wire {
 
 // Raise it when a release that ignores a new field would behave wrongly. Older ones stay readable.
-inline constexpr uint32_t kSavedMountVersion = 1;
+inline constexpr uint32_t kSavedMountVersion = 2;
 
 template <typename T>
 T& append(std::vector<std::unique_ptr<T>>& tables) {

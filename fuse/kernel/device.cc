@@ -197,6 +197,7 @@ void InitFlags::offered(const fuse_in_header& request, size_t size) {
     expires_names_ = (more & kExpiresNames) != 0;
     resends_ = (more & kResends) != 0;
     maps_ids_ = (more & kAllowsIdmap) != 0;
+    skips_flush_ = init.minor >= 35;
     tells_fsetid_ = (init.flags & FUSE_HANDLE_KILLPRIV_V2) != 0;
     extends_setxattr_ = (init.flags & FUSE_SETXATTR_EXT) != 0;
 }

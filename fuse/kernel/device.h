@@ -30,6 +30,7 @@ public:
     bool resends() const { return resends_; }
     // It allows id-mapped mounts (Linux 6.12), and then names the caller only for new inodes.
     bool maps_ids() const { return maps_ids_; }
+    bool skips_flush() const { return skips_flush_; }            // FOPEN_NOFLUSH, Linux 5.16
     bool tells_fsetid() const { return tells_fsetid_; }          // Linux 5.11
     bool extends_setxattr() const { return extends_setxattr_; }  // Linux 5.13
     uint16_t max_pages() const { return max_pages_; }            // of one request
@@ -39,6 +40,7 @@ private:
     bool expires_names_ = false;
     bool resends_ = false;
     bool maps_ids_ = false;
+    bool skips_flush_ = false;
     bool tells_fsetid_ = false;
     bool extends_setxattr_ = false;
     uint16_t max_pages_ = 0;

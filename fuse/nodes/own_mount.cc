@@ -48,11 +48,11 @@ bool is_on(int descriptor, dev_t device) {
            makedev(its.stx_dev_major, its.stx_dev_minor) == device;
 }
 
-int open_node(int mount, uint64_t number, uint32_t generation) {
+int open_node(int mount, uint64_t number, uint32_t generation, int flags) {
     NodeHandle handle{.high = static_cast<uint32_t>(number >> 32),
                       .low = static_cast<uint32_t>(number),
                       .generation = generation};
-    return static_cast<int>(syscall(SYS_open_by_handle_at, mount, &handle, O_PATH | O_DIRECTORY));
+    return static_cast<int>(syscall(SYS_open_by_handle_at, mount, &handle, flags));
 }
 
 uint64_t number_of(int descriptor) {

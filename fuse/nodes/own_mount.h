@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // System calls with which a thread of the client reaches the nodes of its own mount. They block
-// until the loop answers. Those that open return a descriptor with O_PATH, or -1. thread-safe.
+// until the loop answers. Those that open return a descriptor, or -1. thread-safe.
 #pragma once
 
+#include <fcntl.h>
 #include <linux/openat2.h>
 #include <sys/types.h>
 
@@ -22,8 +23,8 @@ bool use_group(gid_t group);
 int open_path(int from, const std::string& path, uint64_t resolve, uint64_t flags = 0);
 // Root gets a copy of the mount, so that umount(8) does not find it busy.
 int open_root(const std::string& mount_point);
-// A directory, wherever the kernel has it. Only root may.
-int open_node(int mount, uint64_t number, uint32_t generation);
+// Wherever the kernel has it. Only root may.
+int open_node(int mount, uint64_t number, uint32_t generation, int flags = O_PATH | O_DIRECTORY);
 bool is_on(int descriptor, dev_t device);
 uint64_t number_of(int descriptor);
 

@@ -106,11 +106,14 @@ void release_directory(fuse_req_t req, fuse_ino_t /*ino*/, fuse_file_info* info)
 
 void init(void* session, fuse_conn_info* connection) {
     unsigned wanted = FUSE_CAP_PARALLEL_DIROPS | FUSE_CAP_ASYNC_READ | FUSE_CAP_ASYNC_DIO |
-                      FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_EXPORT_SUPPORT |
-                      FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO | FUSE_CAP_HANDLE_KILLPRIV |
-                      FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_IOCTL_DIR |
-                      FUSE_CAP_DONT_MASK | FUSE_CAP_CACHE_SYMLINKS;
+                      FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_EXPORT_SUPPORT | FUSE_CAP_READDIRPLUS |
+                      FUSE_CAP_READDIRPLUS_AUTO | FUSE_CAP_HANDLE_KILLPRIV | FUSE_CAP_POSIX_LOCKS |
+                      FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_IOCTL_DIR | FUSE_CAP_DONT_MASK |
+                      FUSE_CAP_CACHE_SYMLINKS;
     if (static_cast<Session*>(session)->options().acl) wanted |= FUSE_CAP_POSIX_ACL;
+    // The client knows when pages are out of date. The kernel would guess it from the mtime.
+    wanted |= static_cast<Session*>(session)->opens_own_files() ? FUSE_CAP_EXPLICIT_INVAL_DATA
+                                                                : FUSE_CAP_AUTO_INVAL_DATA;
     // Everything else that libfuse switches on by itself is off: splice costs more than it gains,
     // and the kernel's write-back cache would ignore sizes that other clients commit.
     connection->want = connection->capable & wanted;

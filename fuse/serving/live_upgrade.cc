@@ -133,6 +133,7 @@ void LiveUpgrade::drain() {
     if (awaited.empty() && session_.unrepeatable_requests() > (answer_ ? 1U : 0U))
         awaited = "a request to finish";
     if (awaited.empty() && session_.has_walks()) awaited = "the kernel to follow a moved directory";
+    if (awaited.empty() && session_.has_own_files()) awaited = "the kernel to write pages back";
     if (awaited.empty()) return hand_over();
     if (loop_.now() - phase_since_ < patience_) return;
     if (patience_ >= kLastDrain) return cancel("the mount kept waiting for " + awaited);

@@ -60,7 +60,8 @@ Session::Telling::Telling(RealLoop& loop, Session& session, dev_t device)
     : notifier(loop, session.session_),
       moved(loop, session, device, session.options_.mount_point),
       working(loop, session, device),
-      expiry(loop, notifier, device, session.options_.mount_point) {}
+      expiry(loop, notifier, device, session.options_.mount_point),
+      files(loop, session) {}
 
 Session::~Session() {
     control_.reset();
@@ -143,6 +144,7 @@ void Session::serve(const Task& usable) {
         barrier_.set_ledger(nullptr);
         ledger_.reset();
         if (!telling_) return;
+        telling_->files.end();
         telling_->expiry.end();
         telling_->working.end();
         telling_->moved.end();
@@ -223,6 +225,7 @@ bool Session::receive_one() {
     const std::span request(static_cast<uint8_t*>(received.mem), static_cast<size_t>(size));
     bulk_credit_ =
         request.size() >= kWriteOnWorkerMin ? kRequestsAfterWrite : std::max(bulk_credit_ - 1, 0);
+    if (telling_ && telling_->files.answer(request)) return true;
     if (!upgrade_.holds(request)) dispatch(request);
     if (!fuse_session_exited(session_)) return true;
     end();

@@ -34,6 +34,7 @@
 #include "fuse/serving/expiry_trial.h"
 #include "fuse/serving/live_upgrade.h"
 #include "fuse/serving/moved_directories.h"
+#include "fuse/serving/own_files.h"
 #include "fuse/serving/signalled_calls.h"
 #include "fuse/serving/working_directories.h"
 
@@ -112,6 +113,8 @@ public:
     void set_events(std::unique_ptr<ChangeEvents> events) { events_ = std::move(events); }
     SecondTries& second_tries() { return second_tries_; }
     StaleRetries& stale_retries() { return stale_retries_; }
+    bool can_notify() const;
+    bool opens_own_files() const;
     // All null on a mount that cannot tell its kernel anything.
     Notifier* notifier() { return telling_ ? &telling_->notifier : nullptr; }
     MovedDirectories* moved_directories() { return telling_ ? &telling_->moved : nullptr; }
@@ -196,6 +199,7 @@ public:
     size_t unrepeatable_requests() const;
     std::vector<Bytes> repeatable_requests() const;  // unanswered, oldest first
     bool has_walks() const { return telling_ && telling_->moved.has_walks(); }
+    bool has_own_files() const { return telling_ && telling_->files.is_busy(); }
     bool is_own_walk(pid_t thread) { return telling_ && telling_->moved.walk_by(thread); }
 
 private:
@@ -205,6 +209,7 @@ private:
         MovedDirectories moved;
         WorkingDirectories working;
         ExpiryTrial expiry;
+        OwnFiles files;
     };
 
     bool is_inside(fuse_ino_t node) const { return node == 0 || vfs_.is_inside(inode(node)); }

@@ -130,8 +130,14 @@ ssize_t Session::write_reply(int fd, iovec* parts, int count, void* user) {
 }
 
 // Only if a thread that waits in the kernel can be set free: root has `umount -f` for that, too.
+bool Session::can_notify() const { return abort_file_ || can_mount(options_); }
+
+bool Session::opens_own_files() const {
+    return can_notify() && geteuid() == 0 && init_flags_.skips_flush();
+}
+
 void Session::start_notifier() {
-    if (!abort_file_ && !can_mount(options_)) {
+    if (!can_notify()) {
         LFS_LOG(warn,
                 "mmap will not see other clients' writes: as root, run mount -t fusectl none "
                 "/sys/fs/fuse/connections");
@@ -146,6 +152,16 @@ void Session::start_notifier() {
                 };
                 if (!events_ || !events_->delays_attributes(ino, raise)) raise();
             });
+        vfs_.parts().pages.set_kernel_files(
+            {[this](InodeId ino, client::PageAction action, auto done) {
+                 telling_->files.act(ino, action, std::move(done));
+             },
+             [this](int32_t thread, InodeId ino, auto done) {
+                 inspector_->find_writable_mapping(
+                     thread, device_, vfs_.shown_number(ino).value, [=, this](auto is_mapped) {
+                         if (!stopping_) done(is_mapped);
+                     });
+             }});
         vfs_.set_kernel(
             [this](InodeId ino, auto ranges, auto done) {
                 telling_->notifier.sweep(

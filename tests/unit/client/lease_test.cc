@@ -30,6 +30,7 @@ const Event kRequest = &Lease::request_sent;
 const Event kReturn = &Lease::return_began;
 const Event kLastCommit = &Lease::last_commit_began;
 const Event kForget = &Lease::leader_forgot;
+const Event kAgree = [](Lease& lease) { lease.yield_agreed(1); };
 const Event kLose = &Lease::file_lost;
 const Event kReclaim = [](Lease& lease) { lease.reclaim_began(Reclaim::buffered); };
 const Event kReclaimAll = [](Lease& lease) { lease.reclaim_began(Reclaim::all); };
@@ -79,6 +80,16 @@ TEST_CASE("the lease has one next step in each state") {
         {{kWrite, kReturn, kLastCommit}, {}, wait},
         {{kWrite, kReturn, kLastCommit, &Lease::commit_refused}, {}, send_return},
         {{kWrite, kReturn, kLastCommit, &Lease::ended}, {}, idle},
+
+        {{kWrite, kAgree, kReturn}, {}, send_return},
+        {{kWrite, kAgree, &Lease::ended}, {}, request},
+        {{kRead, kAgree, &Lease::ended}, {}, request},
+        {{kWrite, kAgree, &Lease::ended}, {.is_paused = true}, idle},
+        {{kWrite, kAgree, &Lease::ended, kQueue}, {.is_paused = true}, request},
+        {{kWrite, kAgree, &Lease::ended, &Lease::return_sent}, {}, wait},
+        {{kWrite, kAgree, &Lease::ended, kWrite}, {}, idle},
+        {{kWrite, kAgree, &Lease::ended, &Lease::yield_ended}, {}, idle},
+        {{kWrite, kAgree, kForget, kWrite, &Lease::ended}, {}, idle},
 
         {{kWrite, kExclusive, kQueue}, {}, wait},
         {{kWrite, kExclusive, kReturn}, {}, wait},

@@ -13,10 +13,10 @@ namespace {
 struct SlowSweeps {
     SlowSweeps() {
         client.start();
-        ino = client.written("f", pattern(1, 100'000));
         client.vfs->set_kernel(
             [this](InodeId, const auto&, const Task& done) { sweeps.push_back(done); },
             [](InodeId, const auto&, const Task& done) { done(); });
+        ino = client.written("f", pattern(1, 100'000));
         handle = client.open(ino)->handle;
         REQUIRE(read_page(0).is_ok());
     }

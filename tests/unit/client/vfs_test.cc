@@ -660,11 +660,10 @@ TEST_CASE("pages of the kernel outlive a close while nobody changes the file") {
     CHECK(look());
     const auto own = one.open(made->attr.ino);
     REQUIRE(one.write(own->handle, 0, pattern(3, 100)).is_ok());
-    CHECK_FALSE(look());  // not all of it is written
+    CHECK_FALSE(look());
     REQUIRE(one.close(own->handle).is_ok());
     cluster.run_for(kSecond);
-    CHECK_FALSE(look());
-    CHECK(look());
+    CHECK(look());  // they were read after that write
 }
 
 TEST_CASE("old dirty data goes out by itself") {

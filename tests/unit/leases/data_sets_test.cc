@@ -36,9 +36,12 @@ struct SmallFiles {
 
     Bytes read(size_t i) {
         const HandleId handle = reader.open(files[i], 0)->handle;
-        Bytes data = *reader.read(handle, 0, 9'000);
+        ReadData data = *reader.wait<ReadData>([&](auto done) {
+            reader.vfs->read_pages({}, handle, {0, 3 * kBlockSize}, done);
+        });
         REQUIRE(reader.close(handle).is_ok());
-        return data;
+        data.join();
+        return {data.parts[0].data(), data.parts[0].data() + data.size};
     }
     void read_some(size_t count = kFiles) {
         for (size_t i = 0; i < count; ++i)

@@ -18,10 +18,10 @@ TEST_CASE("eviction: a dense table behaves like a map while it grows and shrinks
         const InodeId ino{random.below(500)};
         REQUIRE(table.contains(ino) == model.contains(ino));
         if (random.chance(step / 3'000 % 2 == 0 ? 49 : 1, 50)) {
-            table.put({ino, step});
+            table.put({ino, {step, 1}});
             model[ino] = step;
         } else if (const auto row = table.take(ino)) {
-            REQUIRE(row->version == model.extract(ino).mapped());
+            REQUIRE(row->version.rewrites == model.extract(ino).mapped());
         }
         REQUIRE(table.size() == model.size());
     }
@@ -34,8 +34,8 @@ TEST_CASE("eviction: the budget shrinks the largest cache that can evict, in a l
     MetadataBudget::Account pinned(budget, [](uint64_t) {});
     PageVersions large(budget, 100), small(budget, 0);
     pinned.set(8'000);
-    for (uint64_t ino = 1; ino <= 500; ++ino) large.set(InodeId{ino}, 1);
-    for (uint64_t ino = 1; ino <= 50; ++ino) small.set(InodeId{ino}, 1);
+    for (uint64_t ino = 1; ino <= 500; ++ino) large.set(InodeId{ino}, {1, 1});
+    for (uint64_t ino = 1; ino <= 50; ++ino) small.set(InodeId{ino}, {1, 1});
     CHECK(budget.bytes() > budget.limit());
     cluster.run_for(kMillisecond);
     CHECK(budget.bytes() <= 15'000);

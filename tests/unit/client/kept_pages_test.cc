@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+// Which operations cost the kernel its pages of a file. The test is the kernel.
+#include <sys/stat.h>
+
+#include "client/mount.h"
+#include "tests/unit/client/namer.h"
+
+namespace lumeofs::client_test {
+namespace {
+
+// The local mount has read the file into pages through `handle`.
+struct CachedFile {
+    static constexpr uint64_t kSize = (1 << 20) + 100;
+
+    explicit CachedFile(uint32_t flags) {
+        const auto forget = [this](InodeId, const auto& ranges, const Task& done) {
+            for (const DataRange& range : ranges) kept = std::min(kept, range.offset);
+            write_back();
+            local.loop.post(done);
+        };
+        local.vfs->set_kernel(forget, forget);
+        KernelFiles files;
+        files.act = [this](InodeId, PageAction action, const auto& done) {
+            action == PageAction::evict ? void(++evictions) : write_back();
+            local.loop.post([done] { done(true); });
+        };
+        local.vfs->parts().pages.set_kernel_files(std::move(files));
+        ino = remote.written("f", pattern(1, kSize));
+        cluster.run_for(kSecond);
+        handle = local.open(ino, flags)->handle;
+        const auto read = [&](auto done) { local.vfs->read_pages({}, handle, {0, kSize}, done); };
+        REQUIRE(local.wait<ReadData>(read).is_ok());
+        cluster.run_for(kSecond);
+        kept = kSize;
+    }
+    void write_back() {
+        if (!std::exchange(is_dirty, keeps_storing)) return;
+        const auto written = [](const Result<uint64_t>& count) { CHECK(count.is_ok()); };
+        const Buffer data = Buffer::copy_of(View(page));
+        local.vfs->write({}, handle, 0, data, written, Append::no, Sync::none, Way::of_page);
+    }
+    void write_remotely(uint64_t offset) {
+        const HandleId writer = remote.open(ino, 1)->handle;
+        REQUIRE(remote.write(writer, offset, pattern(3, 10)).is_ok());
+        REQUIRE(remote.fsync(writer).is_ok());
+        REQUIRE(remote.close(writer).is_ok());
+    }
+    InodeId snapshot() {
+        return remote.find(remote.mkdir(remote.lookup(".snap")->ino, "s")->ino, "f")->ino;
+    }
+
+    Cluster cluster{1, 3};
+    Namer local{cluster, 1, default_mount()}, remote{cluster, 2, ClientOptions{}};
+    InodeId ino;
+    HandleId handle = 0;
+    const Bytes page = pattern(2, kBlockSize);  // that a program has stored, if `is_dirty`
+    bool is_dirty = false, keeps_storing = false;
+    uint64_t kept = 0;  // the kernel has its pages up to here
+    int evictions = 0;
+};
+
+TEST_CASE("kept pages: only another mount's write takes those of an open file") {
+    for (const uint32_t flags : {0U, 2U}) {
+        CAPTURE(flags);
+        CachedFile t(flags);
+        REQUIRE(t.remote.set_mode(t.ino, 0600).is_ok());
+        REQUIRE(t.remote.link(t.ino, kRootInode, "g").is_ok());
+        REQUIRE(t.remote.rename(kRootInode, "g", kRootInode, "h").is_ok());
+        REQUIRE(t.remote.unlink(kRootInode, "h").is_ok());
+        REQUIRE(t.remote.set_xattr(t.ino, "user.a", {1}).is_ok());
+        t.snapshot();
+        REQUIRE(t.remote.read(t.remote.open(t.ino, 0)->handle, 0, 1).is_ok());
+        CHECK(t.local.getattr(t.ino)->mode == (S_IFREG | 0600));
+        CHECK(t.local.open(t.ino, 0)->keep_cache);
+        t.cluster.run_for(kSecond);
+        CHECK(t.kept == t.kSize);
+        t.write_remotely(0);
+        CHECK(t.kept == 0);
+    }
+}
+
+TEST_CASE("kept pages: a reader and a snapshot have the stores, and leave the pages") {
+    CachedFile t(2);
+    t.is_dirty = true;
+    InodeId file = t.ino;
+    SUBCASE("reader") {}
+    SUBCASE("snapshot") { file = t.snapshot(); }
+    CHECK(*t.remote.read(t.remote.open(file, 0)->handle, 0, kBlockSize) == t.page);
+    t.cluster.run_for(kSecond);
+    CHECK(t.kept == t.kSize);
+}
+
+TEST_CASE("kept pages: snapshots end while a program stores and others read") {
+    CachedFile t(2);
+    t.keeps_storing = t.is_dirty = true;
+    const InodeId snapshots = t.remote.lookup(".snap")->ino;
+    Namer third(t.cluster, 3, ClientOptions{});
+    for (Nanos delay = 0; delay < 4 * kMillisecond; delay += 100 * kMicrosecond) {
+        const auto made = begin<Attr>([&](auto done) {
+            t.remote.vfs->mkdir(t.remote.caller, snapshots, std::to_string(delay), 0755, done);
+        });
+        t.cluster.run_for(delay);
+        REQUIRE(third.set_mode(t.ino, 0600).is_ok());
+        REQUIRE(t.remote.turn([&] { return made->has_value(); }));
+        CHECK(made->value().is_ok());
+    }
+    CHECK(t.kept == t.kSize);
+}
+
+TEST_CASE("kept pages: a small, locked file gives them up, so that they are of one moment (A6)") {
+    CachedFile t(2);
+    const auto lock = [&](auto done) {
+        t.local.vfs->lock({}, t.handle, Lock{.type = LockType::read}, LockWish::wait, done);
+    };
+    REQUIRE(t.local.wait<Lock>(lock).is_ok());
+    REQUIRE(t.remote.set_mode(t.ino, 0600).is_ok());
+    CHECK(t.kept == 0);
+}
+
+TEST_CASE("kept pages: a writer that follows a yield takes them, also under a new leader") {
+    for (const bool leader_changes : {false, true}) {
+        CAPTURE(leader_changes);
+        CachedFile t(2);
+        const HandleId writer = t.remote.open(t.ino, 0)->handle;
+        REQUIRE(t.remote.set_mode(t.ino, 0600).is_ok());
+        t.is_dirty = true;
+        if (leader_changes) t.cluster.change_leader();
+        t.write_remotely(kBlockSize);
+        CHECK(t.kept == 0);
+        CHECK(*t.remote.read(writer, 0, kBlockSize) == t.page);
+    }
+}
+
+TEST_CASE("kept pages: those of a closed file stay up to the first byte that has changed") {
+    CachedFile t(0);
+    REQUIRE(t.local.close(t.handle).is_ok());
+    t.write_remotely(t.kSize);
+    t.kept = kFileSizeLimit;
+    const Opened again = *t.local.open(t.ino, 0);
+    CHECK(again.keep_cache);
+    CHECK(t.kept == t.kSize);
+    REQUIRE(t.local.close(again.handle).is_ok());
+    t.write_remotely(5);
+    CHECK_FALSE(t.local.open(t.ino, 0)->keep_cache);
+}
+
+TEST_CASE("kept pages: they are evicted when the session's leases expire") {
+    CachedFile t(0);
+    t.cluster.run_for(kMinute);
+    CHECK(t.evictions == 0);
+    t.local.cut_off();
+    REQUIRE(t.cluster.run_until([&] { return !t.local.vfs->status().lease_valid; }));
+    t.cluster.run_for(kMillisecond);
+    CHECK(t.evictions > 0);
+}
+
+}  // namespace
+}  // namespace lumeofs::client_test
