@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/sim/kernel.h"
 
+#include "client/mount.h"
+
 namespace lumeofs::sim {
 namespace {
 
@@ -28,6 +30,14 @@ Kernel::Kernel(Process& client, Prng random)
         });
     };
     vfs_.set_kernel(forget, forget);
+    if (random_.chance(1, 4)) return;  // a client without privileges
+    client::KernelFiles files;
+    files.act = [this](InodeId ino, client::PageAction action, const auto& done) {
+        const Task acted = [=, this] { soon([done] { done(true); }); };
+        if (action == client::PageAction::evict) return acted();  // all pages here are mapped
+        soon([=, this] { write_back({ino, 0}, {kAllPages}, false, acted); });
+    };
+    vfs_.parts().pages.set_kernel_files(std::move(files));
 }
 
 void Kernel::soon(Task task) {

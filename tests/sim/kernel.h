@@ -4,6 +4,7 @@
 // - A page is locked while it is read or written back. A store into it sends nothing.
 // - Whoever has faulted runs a moment after the answer: the page may be gone again.
 // - A sweep goes from page to page, waits for locked ones and writes dirty ones back.
+// - Most clients can also have the dirty pages written back, which keeps them.
 // - close(2) sends FLUSH, and RELEASE some time after it has returned.
 //
 // Of a page only the first eight bytes count. It dies with its client. single-thread: the

@@ -56,6 +56,7 @@ private:
         if (all_.finishing_ || random_.chance(1, 15)) return close_all();
         if (numbers_ && !all_.one_file_ && random_.chance(1, all_.reopens_ ? 2 : 50))
             return close_numbers();
+        if (random_.chance(1, 8)) return change_mode();
         const uint64_t which = random_.below(kNumbers);
         if (held_[which] == LockType::none || random_.chance(1, 3)) return change_lock(which);
         if (!numbers_) return open(all_.numbers_, numbers_);
@@ -102,6 +103,15 @@ private:
         const auto file = std::exchange(numbers_ ? numbers_ : locks_, std::nullopt);
         if (!file) return go_on();
         kernel_.close(*file, static_cast<uint64_t>(caller_.pid), [this] { close_all(); });
+    }
+
+    // The other mount may yield its lease for that, and keep its pages (F9).
+    void change_mode() {
+        client::SetAttrs attrs;
+        attrs.mode = random_.chance(1, 2) ? 0644 : 0666;
+        vfs_.setattr({.check = true}, all_.numbers_, 0, attrs, then("chmod", [this](const auto&) {
+                         go_on();
+                     }));
     }
 
     void hold(uint64_t which, LockType type) {

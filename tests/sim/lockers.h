@@ -4,7 +4,8 @@
 //
 // A run has one kind of lock: flock, fcntl or of open files. The locks are on the file with the
 // numbers, or on one of their own. Programs wait or try once, are interrupted, change what they
-// hold, sleep under a lock, and give it up by unlock or by close. The book judges them.
+// hold, sleep under a lock, and give it up by unlock or by close. They also change the file's
+// mode. The book judges them.
 // single-thread: the simulation.
 #pragma once
 

@@ -68,6 +68,8 @@ lumeo_cluster_test(s3_clients_long 330 LONG system env LUMEO_LONG=1 tests/system
 lumeo_cluster_test(s3_clients 25 tests/system/s3/clients)
 lumeo_test(s3_current system LONG system SECONDS 120 COMMAND tests/system/s3/with-clients
     tests/support/isolated 900 tests/system/s3/current)
+lumeo_cluster_test(pages_long 60 LONG system tests/system/pages/run)
+lumeo_cluster_test(pages 40 tests/system/pages/run --mebibytes 4)
 lumeo_cluster_test(s3_files 35 tests/system/s3/run --short)
 lumeo_cluster_test(s3_files_long 200 LONG system tests/system/s3/run)
 lumeo_cluster_test(sharing_long 190 LONG system tests/system/sharing/run)
