@@ -53,7 +53,6 @@ public:
     KernelView& kernel() { return known_names_.kernel(); }
     MetaClient& meta() { return meta_; }
     ChunkClient& chunks() { return chunks_; }
-    Quotas& quotas() { return quotas_; }
     CacheBudget& cache_budget() { return *cache_budget_; }
     HandlePtr handle(HandleId id) const { return inodes_.handle(id); }  // null if unknown
 

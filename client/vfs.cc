@@ -526,16 +526,9 @@ void Vfs::read_pages(Caller caller, HandleId handle, DataRange range, Done<ReadD
     if (file->writer && !file->cached && (is_append_only || !file->may_map()))
         return done(Errc::acces);
     const auto fetch = [=, this](Done<ReadData> fetched) {
-        const Task read = [=, this] { mount_->reader.read(caller, file, range, fetched); };
-        if (!file->may_map()) return read();
-        mount_->quotas().admit_fault(file->inode, range, [=, this](const Status& admitted) {
-            if (admitted.is_ok()) return read();
-            mount_->pages.find_mapping(caller.pid, file->ino, [=](std::optional<bool> is_mapped) {
-                is_mapped.value_or(true) ? fetched(admitted) : read();
-            });
-        });
+        mount_->reader.read(caller, file, range, std::move(fetched));
     };
-    mount_->pages.read(file->inode, range, caller, fetch, done);
+    mount_->pages.read(file, range, caller, fetch, done);
 }
 
 // --- locks

@@ -18,7 +18,6 @@
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
-#include <future>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -106,15 +105,14 @@ void write_status(RealLoop& loop, client::Vfs& vfs, const std::string& path) {
 
 // The kernel can write mapped pages back only while its requests are served.
 void collect_stores(Session& session, RealLoop& loop) {
-    constexpr auto kLook = std::chrono::milliseconds(100);
-    const auto collected = std::make_shared<std::promise<void>>();
-    const std::future<void> end = collected->get_future();
+    constexpr int kLookMs = 10, kPatienceMs = 60'000;
+    const auto is_collected = std::make_shared<bool>(false);  // the loop's
     client::Mount& mount = session.vfs().parts();
-    bool goes_on = loop.run_and_wait(
-        [&] { mount.pages.collect_all_stores([collected] { collected->set_value(); }); });
-    for (auto left = std::chrono::milliseconds(60'000); goes_on && left > kLook; left -= kLook) {
-        if (end.wait_for(kLook) == std::future_status::ready || session.stopping()) return;
-        loop.run_and_wait([&] { goes_on = mount.meta().lease_valid(); });
+    bool waits = loop.run_and_wait(
+        [&] { mount.pages.collect_all_stores([is_collected] { *is_collected = true; }); });
+    for (int waited = 0; waits && waited < kPatienceMs && !session.stopping(); waited += kLookMs) {
+        loop.run_and_wait([&] { waits = !*is_collected && mount.meta().lease_valid(); });
+        if (waits) poll(nullptr, 0, kLookMs);
     }
 }
 

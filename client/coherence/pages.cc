@@ -22,43 +22,51 @@ void Pages::serve_queued(KernelPages& pages, const Status& status) {
     for (const KernelPages::Request& one : pages.take_queued()) one.go(status);
 }
 
-void Pages::read(const InodePtr& inode,
+void Pages::read(const HandlePtr& file,
                  DataRange range,
                  const Caller& caller,
                  const Fetch& fetch,
                  const Done<ReadData>& done) {
+    const InodePtr inode = file->inode;
     const bool may_be_overtaken = !inode->pages.is_covered() || inode->pages.has_sweep();
     const auto go = [=, this](const Status& status) {
         if (!status.is_ok()) return done(status);
         if (inode->opens.has_mappers()) inode->pages.refilled(range, caller.pid);
         const uint64_t number = ++last_number_;
-        inode->pages.read_began(
-            number, range, [=, this] { read(inode, range, caller, fetch, done); });
-        checked(inode, caller.pid, fetch)([=, this](Result<ReadData> data) {
+        const Task again = [=, this] { read(file, range, caller, fetch, done); };
+        inode->pages.read_began(number, range, again);
+        const auto fetched = [=, this](Result<ReadData> data) {
             if (!inode->pages.read_ended(number)) return;
             // The page would miss the eviction. The new read waits for the session.
-            if (data && !meta_.lease_valid()) return read(inode, range, caller, fetch, done);
+            if (data && !meta_.lease_valid()) return again();
             if (data && data->size < range.length)
                 ended_early(inode, range.offset + data->size, may_be_overtaken);
             done(std::move(data));
+        };
+        if (!file->may_map()) return fetch(fetched);
+        admit_fault(*file, range, caller.pid, [=](const Status& admitted) {
+            admitted.is_ok() ? fetch(fetched) : fetched(admitted);
         });
     };
     inode->pages.request_queued({range, go, caller.fate});
     advance_(inode);
 }
 
-// A store that could not be written later must fail at its fault.
-Pages::Fetch Pages::checked(const InodePtr& inode, int32_t thread, const Fetch& fetch) {
-    if (!inode->pages.are_writes_refused()) return fetch;
-    return [=, this](const Done<ReadData>& done) {
-        find_mapping(thread, inode->ino, [=](std::optional<bool> is_mapped) {
-            is_mapped.value_or(false) ? done(Errc::rofs) : fetch(done);
-        });
+// A store that could not be written later must fail at its fault, but a read(2) need not. If the
+// caller cannot be inspected, a quota refuses both and a read-only volume neither.
+void Pages::admit_fault(const Handle& file,
+                        DataRange range,
+                        int32_t thread,
+                        const StatusDone& done) {
+    const StatusDone judged = [=, this, ino = file.ino](const Status& status) {
+        if (status.is_ok()) return done(status);
+        const auto found = [=](std::optional<bool> is_mapped) {
+            done(is_mapped.value_or(status.code() != Errc::rofs) ? status : Status());
+        };
+        files_.find_mapping ? files_.find_mapping(thread, ino, found) : found(std::nullopt);
     };
-}
-
-void Pages::find_mapping(int32_t thread, InodeId ino, const KernelFiles::Found& done) const {
-    files_.find_mapping ? files_.find_mapping(thread, ino, done) : done(std::nullopt);
+    file.inode->pages.are_writes_refused() ? judged(Status(Errc::rofs))
+                                           : quotas_.admit_fault(file.inode, range, judged);
 }
 
 // A short read lowers the kernel's size, unless an invalidation has overtaken it. The zeros behind

@@ -6,8 +6,8 @@
 //
 // The pages of an open file go before its lease does, unless the recall allows a *yield*
 // (inode/lease.h). Those of a closed file stay, and the next open compares their version
-// (inode/retained_pages.h). The kernel serves a cached read without a request, so the pages that are
-// not mapped also go when the session's leases expire.
+// (inode/retained_pages.h). The kernel serves a cached read without a request, so the pages that
+// are not mapped also go when the session's leases expire.
 //
 // A store sends nothing. So where a handle is open for reading and writing, pages need the write
 // lease, which is then kept until it is recalled. Else any lease of the whole file will do, or
@@ -18,10 +18,11 @@
 // at once. A store into one waits or fails as a write does, and is a conflict if the file has
 // changed by then.
 //
-// Stores are *collected* by a write-back that keeps the pages, because a direct read may have pinned
-// one as its buffer. Taking pages back is a *sweep*, which writes dirty pages back and waits for locked ones. It spares
-// the pages of queued reads, which are locked and empty. It begins after a moment, or a page could
-// be gone before its store [59 one page, two hosts]. inode/kernel_pages.h has its phases.
+// Stores are *collected* by a write-back that keeps the pages, because a direct read may have
+// pinned one as its buffer. Taking pages back is a *sweep*, which writes dirty pages back and waits
+// for locked ones. It spares the pages of queued reads, which are locked and empty. It begins after
+// a moment, or a page could be gone before its store [59 one page, two hosts]. inode/kernel_pages.h
+// has its phases.
 //
 // A read that comes during a sweep may stop it [57 the recall waits for a read]. If the sweep does
 // not end soon the reads are served, and it is repeated.
@@ -41,9 +42,11 @@
 
 #include "client/coherence/leases.h"
 #include "client/coherence/locks.h"
+#include "client/coherence/quotas.h"
 
 namespace lumeofs::client {
 
+// Pages is large on purpose: pages.cc gets them and page_recalls.cc gives them up, with one state.
 class Pages {
 public:
     Pages(OwnLoop& loop,
@@ -52,6 +55,7 @@ public:
           Leases& leases,
           Flusher& flusher,
           Locks& locks,
+          Quotas& quotas,
           const Advance& advance)
         : loop_(loop),
           meta_(meta),
@@ -59,6 +63,7 @@ public:
           leases_(leases),
           flusher_(flusher),
           locks_(locks),
+          quotas_(quotas),
           advance_(advance) {}
 
     // For Mount::advance(). `needs_sweep`: the write-back waits for the mapped pages.
@@ -80,12 +85,11 @@ public:
 
     // A read into pages. It may be fetched more than once. An error may say why there is no lease.
     using Fetch = std::function<void(Done<ReadData>)>;
-    void read(const InodePtr& inode,
+    void read(const HandlePtr& file,
               DataRange range,
               const Caller& caller,
               const Fetch& fetch,
               const Done<ReadData>& done);
-    void find_mapping(int32_t thread, InodeId ino, const KernelFiles::Found& done) const;
     // Around a write through them.
     void begin_write(const InodePtr& inode, StatusDone go);
     void begin_append(const InodePtr& inode, DataRange assumed, const FatePtr& fate, StatusDone go);
@@ -183,7 +187,7 @@ private:
     void ask_shared(const InodePtr& inode);
     void serve_unleased(const InodePtr& inode);
     void granted(const InodePtr& inode, KernelPages::Cover cover, const Status& status);
-    Fetch checked(const InodePtr& inode, int32_t thread, const Fetch& fetch);
+    void admit_fault(const Handle& file, DataRange range, int32_t thread, const StatusDone& done);
     void ended_early(const InodePtr& inode, uint64_t end, bool may_be_overtaken);
     void cover_with_lease(const InodePtr& inode);
     void drop_outdated(const InodePtr& inode, const Task& done);
@@ -206,6 +210,7 @@ private:
     Leases& leases_;
     Flusher& flusher_;
     Locks& locks_;
+    Quotas& quotas_;
     const Advance& advance_;
     ForgetPages forget_, drop_;
     RaiseSize raise_;

@@ -49,8 +49,9 @@ public:
     // `range` is to be written or reserved. Growth that fits is counted. Requires: the write lease.
     Verdict judge(const Inode& inode, DataRange range, Asked asked);
     void ask(const InodePtr& inode, DataRange range, const std::function<void(Asked)>& then);
-    // For a page of a mapping, whose stores have returned already. It is never refused, and it waits
-    // for no flush, as a flush may wait for it. `overdrawn`: a quota is exceeded by kOverdraftMax.
+    // For a page of a mapping, whose stores have returned already. It is never refused, and it
+    // waits for no flush, as a flush may wait for it. `overdrawn`: a quota is exceeded by
+    // kOverdraftMax.
     Verdict judge_page(const Inode& inode, DataRange range, Asked asked);
     void ask_for_page(const InodePtr& inode,
                       DataRange range,

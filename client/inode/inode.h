@@ -17,7 +17,6 @@
 #include <utility>
 #include <vector>
 
-#include "client/base/types.h"
 #include "client/base/view_numbers.h"
 #include "client/inode/extent_map.h"
 #include "client/inode/held.h"

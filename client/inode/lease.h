@@ -8,8 +8,8 @@
 //              the last commit is sent, and ends the lease   -> releasing: it must not be used
 //   releasing  that commit is answered                       -> none; if it is refused: returning
 //
-// A lease that ends after yield_agreed() is *yielded*: the leader still protects the kernel's pages,
-// and the lease is requested again at once (F9).
+// A lease that ends after yield_agreed() is *yielded*: the leader still protects the kernel's
+// pages, and the lease is requested again at once (F9).
 //
 // Three things can happen in any of these phases:
 //   forgotten  The leader does not know the lease. It is requested again before anything else is

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// RetainedPages: which of the kernel's cached pages of one file are still right, as a state machine.
-// It lets pages outlast the lease under which they were read.
+// RetainedPages: which of the kernel's cached pages of one file are still right, as a state
+// machine. It lets pages outlast the lease under which they were read.
 //
 //   unknown    filled                            -> current: they follow the file under its lease
 //   current    lease_ended, with all committed   -> versioned
 //   versioned  lease_began, and only appended to -> current
 //
-// Any other end of a lease, or change of the file, leads to `unknown`. In each state some ranges may
-// be *outdated*: the file's new end, and writes of this mount that the kernel has not seen. They are
-// dropped before a program can read them. Pure; guarded by its inode.
+// Any other end of a lease, or change of the file, leads to `unknown`. In each state some ranges
+// may be *outdated*: the file's new end, and writes of this mount that the kernel has not seen.
+// They are dropped before a program can read them. Pure; guarded by its inode.
 #pragma once
 
 #include <optional>

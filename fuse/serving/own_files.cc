@@ -23,7 +23,8 @@ namespace {
 using client::PageAction;
 
 constexpr uint64_t kOwnHandle = UINT64_MAX;
-// It marks the requests where the kernel names no thread, and for the successor of a crashed client.
+// It marks the requests where the kernel names no thread, and for the successor of a crashed
+// client.
 constexpr gid_t kOwnFileGroup = kReplayGroup + 1;
 constexpr size_t kThreadsForEvictions = 8;  // a write-back may wait for long, so it never queues
 
@@ -36,7 +37,8 @@ struct Target {
     bool has_one_handle = false;  // F_SETLEASE grants a write lease to no other file
 };
 
-// An open would break it, and its holder may die of the signal. The kernel takes milliseconds to list them.
+// An open would break it, and its holder may die of the signal. The kernel takes milliseconds to
+// list them.
 bool may_have_write_lease(const Target& target) {
     if (!target.has_one_handle) return false;
     const Result<std::string> locks = read_whole_file("/proc/locks");

@@ -3,8 +3,8 @@
 // FUSE has no notification for either. Only root can open a file without its path.
 //
 // The requests of such a call are answered here, and never wait for the cluster: a recall may be
-// waiting for the call. The call takes no inode lock, which a waiting request may hold. Before Linux
-// 5.16 its close would, so it is not made there.
+// waiting for the call. The call takes no inode lock, which a waiting request may hold. Before
+// Linux 5.16 its close would, so it is not made there.
 //
 // Before Linux 6.16, a write-back returns once its requests are queued. The RELEASE of the
 // descriptor joins the same queue, so a write-back ends when that has arrived.

@@ -25,7 +25,6 @@
 #include <string>
 
 #include "client/base/view_numbers.h"
-#include "client/crash_ledger.h"
 #include "fuse/callers/thread_inspector.h"
 #include "fuse/guard/shared_memory.h"
 #include "fuse/kernel/mount_options.h"

@@ -232,8 +232,9 @@ bool NamespaceService::revoke_covers(const RunningPtr& run, const std::vector<In
     return waits;
 }
 
-// A writer that yields must get its lease back, or its new stores could not be written. An export may
-// prevent that afterwards. Until then its waiting pages could stop its recall for a later target.
+// A writer that yields must get its lease back, or its new stores could not be written. An export
+// may prevent that afterwards. Until then its waiting pages could stop its recall for a later
+// target.
 bool NamespaceService::allows_yield(const RunningMutation& run) const {
     const LeaseTable& leases = leader_.clients.leases;
     const InodeId ino = run.targets[run.claimed];

@@ -130,7 +130,8 @@ void Gates::close(const GatePtr& gate) {
     watch(gate, leader_.loop.now());
 }
 
-// The waiting pages of a yielded file can fill its kernel's queue, and so stop the recall of another.
+// The waiting pages of a yielded file can fill its kernel's queue, and so stop the recall of
+// another.
 void Gates::watch(const GatePtr& gate, Nanos closed_at) {
     const Task look = [=, this] {
         if (std::ranges::count(closed_, gate) == 0) return;

@@ -9,11 +9,12 @@
 //   3  Moves that were proposed before are applied; nobody proposes another one meanwhile.
 //   4  The change is proposed. The gate opens when it is applied.
 //
-// A writer may yield its lease in step 2, and keep its pages. It needs the lease to write them back,
-// so it gets that again whenever it is recalled before step 4.
+// A writer may yield its lease in step 2, and keep its pages. It needs the lease to write them
+// back, so it gets that again whenever it is recalled before step 4.
 //
 // A writer that is stopped at the gate does nothing else either, so a snapshot is one moment of
-// the whole tree. Only stores into mappings go on. Gates are the leader's memory: after a crash the change begins anew.
+// the whole tree. Only stores into mappings go on. Gates are the leader's memory: after a crash the
+// change begins anew.
 // single-thread: the metad loop.
 #pragma once
 

@@ -162,15 +162,7 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
         answer(is_open || inside.is_ok() ? locks_.declare(*session, *locks)
                                          : session_error(inside));
     } else if (const auto* back = request.op.AsGiveBack()) {
-        if (back->yields) {
-            wire::MetaReplyT reply;
-            reply.yields = clients_.leases.yield(id, InodeId{back->ino}, leader_.loop.now());
-            return answer(reply);
-        }
-        clients_.leases.give_back(id, InodeId{back->ino}, leader_.loop.now());
-        for (uint64_t ino : back->others)
-            clients_.leases.give_back(id, InodeId{ino}, leader_.loop.now());
-        answer(take_read_leases(clients_, *session, *back));
+        answer(give_back(*session, *back));
     } else if (const auto* ack = request.op.AsRecallAck()) {
         wire::MetaReplyT reply;
         if (ack->kind == wire::RecallKind::revoke) {
@@ -197,6 +189,18 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
         answer(
             session_error(Errc::protocol, "a session request without an operation that is known"));
     }
+}
+
+wire::MetaReplyT SessionService::give_back(LiveSession& session, const wire::GiveBackT& op) {
+    const Nanos now = leader_.loop.now();
+    if (op.yields) {
+        wire::MetaReplyT reply;
+        reply.yields = clients_.leases.yield(session.id, InodeId{op.ino}, now);
+        return reply;
+    }
+    clients_.leases.give_back(session.id, InodeId{op.ino}, now);
+    for (uint64_t ino : op.others) clients_.leases.give_back(session.id, InodeId{ino}, now);
+    return take_read_leases(clients_, session, op);
 }
 
 void SessionService::close_files(SessionId id, const wire::ReleaseT& op) {

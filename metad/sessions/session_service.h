@@ -78,6 +78,7 @@ private:
                 const Answer& answer);
     void renew(LiveSession& session, const wire::RenewT& op, const Answer& answer);
     void acknowledge_recall(SessionId id, const wire::RecallAckT& ack);
+    wire::MetaReplyT give_back(LiveSession& session, const wire::GiveBackT& op);
     void close_files(SessionId id, const wire::ReleaseT& op);
     void close_session(SessionId id, const Answer& answer);
     void dispatch(const std::shared_ptr<RpcPeer>& peer,

@@ -43,8 +43,8 @@ def direct_reads(_lab, _size):
         reads = 0
         for name, command in COLLECTORS.items():
             rounds = 2 if name == "upgrade" else 10
-            other = subprocess.Popen(["bash", "-ec", f"for _ in $(seq {rounds}); do {command}; done"],
-                                     stdout=subprocess.DEVNULL)
+            script = f"for _ in $(seq {rounds}); do {command}; done"
+            other = subprocess.Popen(["bash", "-ec", script], stdout=subprocess.DEVNULL)
             while other.poll() is None:
                 reads += 1
                 at, piece = reads % 8 * MIB, reads % len(pieces)

@@ -46,16 +46,24 @@ Lease after(const Events& events) {
     return lease;
 }
 
+struct StepRow {
+    Events events;
+    LeaseFacts facts;
+    LeaseStep step;
+};
+
+void check_steps(const std::vector<StepRow>& table) {
+    for (size_t row = 0; row < table.size(); ++row) {
+        CAPTURE(row);
+        CHECK(after(table[row].events).next_step(table[row].facts) == table[row].step);
+    }
+}
+
 TEST_CASE("the lease has one next step in each state") {
     using enum LeaseStep;
     constexpr LeaseFacts kDirty{.needs_commit = true};
     constexpr LeaseFacts kCommitting{.needs_commit = true, .change_unanswered = true};
-    struct Row {
-        Events events;
-        LeaseFacts facts;
-        LeaseStep step;
-    };
-    const std::vector<Row> table = {
+    const std::vector<StepRow> table = {
         {{}, {}, idle},
         {{kWrite}, kDirty, idle},
         {{kQueue}, {}, request},
@@ -80,16 +88,6 @@ TEST_CASE("the lease has one next step in each state") {
         {{kWrite, kReturn, kLastCommit}, {}, wait},
         {{kWrite, kReturn, kLastCommit, &Lease::commit_refused}, {}, send_return},
         {{kWrite, kReturn, kLastCommit, &Lease::ended}, {}, idle},
-
-        {{kWrite, kAgree, kReturn}, {}, send_return},
-        {{kWrite, kAgree, &Lease::ended}, {}, request},
-        {{kRead, kAgree, &Lease::ended}, {}, request},
-        {{kWrite, kAgree, &Lease::ended}, {.is_paused = true}, idle},
-        {{kWrite, kAgree, &Lease::ended, kQueue}, {.is_paused = true}, request},
-        {{kWrite, kAgree, &Lease::ended, &Lease::return_sent}, {}, wait},
-        {{kWrite, kAgree, &Lease::ended, kWrite}, {}, idle},
-        {{kWrite, kAgree, &Lease::ended, &Lease::yield_ended}, {}, idle},
-        {{kWrite, kAgree, kForget, kWrite, &Lease::ended}, {}, idle},
 
         {{kWrite, kExclusive, kQueue}, {}, wait},
         {{kWrite, kExclusive, kReturn}, {}, wait},
@@ -117,10 +115,22 @@ TEST_CASE("the lease has one next step in each state") {
         {{kWrite, kReclaim, kLose}, kDirty, fail_waiters},
         {{kLose, &Lease::ended, kWrite}, {}, fail_waiters},
     };
-    for (size_t row = 0; row < table.size(); ++row) {
-        CAPTURE(row);
-        CHECK(after(table[row].events).next_step(table[row].facts) == table[row].step);
-    }
+    check_steps(table);
+}
+
+TEST_CASE("a yielded lease is requested again") {
+    using enum LeaseStep;
+    check_steps({
+        {{kWrite, kAgree, kReturn}, {}, send_return},
+        {{kWrite, kAgree, &Lease::ended}, {}, request},
+        {{kRead, kAgree, &Lease::ended}, {}, request},
+        {{kWrite, kAgree, &Lease::ended}, {.is_paused = true}, idle},
+        {{kWrite, kAgree, &Lease::ended, kQueue}, {.is_paused = true}, request},
+        {{kWrite, kAgree, &Lease::ended, &Lease::return_sent}, {}, wait},
+        {{kWrite, kAgree, &Lease::ended, kWrite}, {}, idle},
+        {{kWrite, kAgree, &Lease::ended, &Lease::yield_ended}, {}, idle},
+        {{kWrite, kAgree, kForget, kWrite, &Lease::ended}, {}, idle},
+    });
 }
 
 TEST_CASE("a grant is void if it has crossed its recall, a return, a close or the loss") {
