@@ -188,8 +188,8 @@ def http_port(name):
     return (8999 if name.startswith("master") else 10000) + int(name[-1])
 
 
-def http_request(method, path, at):
-    """Returns the status and the validated answer."""
+def http_request(method, path, at, validates=True):
+    """Returns the status and the answer."""
     polling.check_request(method, path)
     connection = http.client.HTTPConnection("127.0.0.1", http_port(at), timeout=60)
     connection.request(method, "/api/v1" + path)
@@ -198,11 +198,14 @@ def http_request(method, path, at):
     connection.close()
     if response.getheader("Content-Type") == "application/json":
         answer = json.loads(answer)
-        check_answer(method, path, response.status, answer)
+        if validates:
+            check_answer(method, path, response.status, answer)
     return response.status, answer
 
 
 class Lab:
+    validates_answers = True
+
     def __init__(self, keys):
         self.running, self.keys = {}, keys
         self.stopped = set()  # and not seen to serve since
@@ -293,7 +296,7 @@ class Lab:
         deadline = time.monotonic() + 60
         while True:
             try:
-                status, answer = http_request(method, path, at)
+                status, answer = http_request(method, path, at, self.validates_answers)
             except ConnectionRefusedError:
                 if at not in self.running or time.monotonic() > deadline:
                     raise
