@@ -35,7 +35,7 @@ Nanos Drain::stalled_for() {
     return mount_.loop_.now() - progressed_at_;
 }
 
-std::string Drain::step() {
+std::string Drain::step(bool passes_pages) {
     std::string awaited;
     NameLog& log = mount_.known_names_.log();
     mount_.pages.hold_reads(true);
@@ -44,7 +44,8 @@ std::string Drain::step() {
     mount_.directories_.give_all_back();
     log.hurry(log.end());
     for (const auto& [ino, inode] : Inodes::Table(mount_.inodes_.all())) {
-        const bool has_pages = !mount_.pages.pass_on(inode);
+        const bool has_pages =
+            !(passes_pages ? mount_.pages.pass_on(inode) : mount_.pages.give_up(inode));
         const bool writes = inode->lease.writes();
         if (!has_pages && writes && !inode->lease.has_waiters() && !may_be_appending(ino))
             mount_.leases_.return_lease(inode);

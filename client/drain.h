@@ -25,7 +25,8 @@ public:
     Nanos stalled_for();
 
     // Call it repeatedly during the pause. Returns what it still waits for, or "" once U1 holds.
-    std::string step();
+    // `passes_pages`: the successor can take over the pages that programs store into.
+    std::string step(bool passes_pages = true);
     // The kernel cannot give up the file's pages unless such requests are served.
     bool needs_request(InodeId ino) const;
     // The next write may continue an append call, which must stay in one piece (N14).

@@ -14,6 +14,8 @@ namespace lumeofs::wire {
 
 // Raise it when a release that ignores a new field would behave wrongly. Older ones stay readable.
 inline constexpr uint32_t kSavedMountVersion = 2;
+// Without SavedHandle.has_pages: for a rollback to 0.4.0, which Kubernetes does with live mounts.
+inline constexpr uint32_t kSavedMountWithoutPages = 1;
 
 template <typename T>
 T& append(std::vector<std::unique_ptr<T>>& tables) {

@@ -65,7 +65,9 @@ void LiveUpgrade::poll() {
     if (const std::optional<GuardPacket> packet = guard_.receive_now()) {
         if (packet->message.kind == GuardLink::Kind::failed) return fail(packet->message.text);
         if (packet->message.kind != GuardLink::Kind::ready) return;
-        if (packet->message.number < wire::kSavedMountVersion)
+        version_ = static_cast<uint32_t>(
+            std::min<uint64_t>(packet->message.number, wire::kSavedMountVersion));
+        if (version_ < wire::kSavedMountWithoutPages)
             return cancel("the installed release is too old to take over; mount again instead");
         enter(Phase::preparing);
     }
@@ -128,7 +130,7 @@ void LiveUpgrade::serve_held() {
 
 void LiveUpgrade::drain() {
     serve_needed();
-    std::string awaited = drain_.step();
+    std::string awaited = drain_.step(version_ > wire::kSavedMountWithoutPages);
     // The request for this upgrade is the one that may stay.
     if (awaited.empty() && session_.unrepeatable_requests() > (answer_ ? 1U : 0U))
         awaited = "a request to finish";
@@ -147,7 +149,7 @@ void LiveUpgrade::drain() {
 void LiveUpgrade::hand_over() {
     client::StateTransfer transfer(session_.vfs());
     wire::SavedMountT state;
-    state.version = wire::kSavedMountVersion;
+    state.version = version_;
     state.client = std::make_unique<wire::SavedClientT>(transfer.save());
     state.nodes = std::make_unique<wire::SavedNodesT>();
     session_.known_nodes().save(state.nodes.get());

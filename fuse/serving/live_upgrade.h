@@ -65,6 +65,7 @@ private:
     GuardLink& guard_;
     client::Drain drain_;
     Phase phase_ = Phase::idle;
+    uint32_t version_ = 0;  // of the state that the successor gets
     Nanos phase_since_ = 0;
     Nanos replays_awaited_since_ = 0;
     Nanos patience_ = 0;  // of this attempt to drain
