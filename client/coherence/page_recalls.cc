@@ -225,7 +225,7 @@ void Pages::evict_expired() {
     for (const auto& [ino, inode] : Inodes::Table(inodes_.all())) {
         if (!inode->pages.is_covered() || inode->pages.has_sweep()) continue;
         ++evictions_;
-        files_.act(ino, PageAction::evict, [this, inode](bool is_done) {
+        files_.act(ino, PageAction::evict, [this, inode = inode](bool is_done) {
             --evictions_;
             if (!is_done && !inode->opens.has_mappers() && !meta_.lease_valid()) give_up(inode);
         });
