@@ -344,7 +344,8 @@ TEST_CASE("a reset right behind a hello is not taken for a lack of descriptors")
     });
     check_alive(pair);
     pair.end();
-    CHECK(lines.has("Connection reset"));
+    // NNG says the latter if it polls the socket only after the reset.
+    CHECK((lines.has("Connection reset") || lines.has("the peer closed the connection")));
     CHECK(!lines.has("descriptor"));
 }
 
