@@ -48,6 +48,7 @@ enum GenerationField : size_t { kGenerationInode, kNodeGeneration };
 enum ReplaysField : size_t { kHasCursor, kLogGeneration, kLogAfter, kOwnSession, kReplayProcess };
 
 constexpr Nanos kSlowChecked = 500 * kMillisecond;
+constexpr Nanos kGuardLooks = 250 * kMillisecond;  // at the deadline of the pages
 
 // Only the compiler could reorder stores: the processor completes them when the process dies.
 void keep_order() { std::atomic_signal_fence(std::memory_order_seq_cst); }
@@ -156,6 +157,7 @@ CrashLedger::CrashLedger(Loop& loop, Vfs& vfs, Grow grow, Nanos alive_at)
                     root.value,
                     static_cast<uint64_t>(alive_at),
                     mount_.inodes_.last_handle()}};
+    deadline_ = add({Kind::deadline});
     add_view(root);
     mount_.meta_.views.visit(
         [this](InodeId number, const Seen&, int64_t) { view_counted(number); });
@@ -210,6 +212,24 @@ void CrashLedger::read_generations(std::span<const Record> records, wire::SavedM
         saved.ino = record.values[kGenerationInode];
         saved.generation = static_cast<uint32_t>(record.values[kNodeGeneration]);
     }
+}
+
+Nanos CrashLedger::page_deadline(std::span<const Record> records) {
+    const auto found = std::ranges::find(records, Kind::deadline, &Record::kind);
+    return found == records.end() ? 0 : static_cast<Nanos>(found->values[0]);
+}
+
+std::vector<InodeId> CrashLedger::files_that_expire(std::span<const Record> records) {
+    std::set<InodeId> files;
+    for (const Record& record : records) {
+        if (record.kind == Kind::handle && record.values[kIsDir] == 0 &&
+            (record.values[kHandleFlags] & OpenMode::kExecute) == 0)
+            files.emplace(record.values[kHandleInode]);
+    }
+    for (const Record& record : records) {
+        if (record.kind == Kind::stores) files.erase(InodeId{record.values[kPagedInode]});
+    }
+    return {files.begin(), files.end()};
 }
 
 // --- records
@@ -399,6 +419,9 @@ void CrashLedger::note_loss(const LossKey& key, const LossEntry* entry) {
 }
 
 void CrashLedger::note_time() {
+    const Nanos leased = mount_.meta_.lease_until() - kGuardLooks;
+    records_[deadline_].values[0] =
+        static_cast<uint64_t>(std::max(leased, mount_.loop_.now() + 2 * kSlowChecked));
     // Up to this time, no other client has changed a file of which the kernel has pages.
     if (mount_.meta_.lease_valid() && !mount_.pages.any_stale())
         records_[0].values[kAliveAt] = static_cast<uint64_t>(mount_.meta_.cluster_now());

@@ -27,7 +27,7 @@ namespace lumeofs::client {
 
 class CrashLedger {
 public:
-    // Raise it when a record changes, or the layout of the file (fuse/serving/session_start.cc).
+    // Raise it when a record changes, or the layout of the file (fuse/guard/ledger_file.h).
     // A reader skips kinds that it does not know.
     static constexpr uint32_t kVersion = 3;
     enum class Kind : uint32_t {
@@ -41,7 +41,8 @@ public:
         stores,
         generation,
         loss,
-        replays
+        replays,
+        deadline
     };
     struct Record {
         Kind kind = Kind::free;
@@ -57,6 +58,11 @@ public:
     static Result<wire::SavedClientT> read(std::span<const Record> records);
     // The parts of the state that concern the kernel: generations and replays.
     static void read_generations(std::span<const Record> records, wire::SavedMountT* state);
+    // For the guard, while the client runs. Up to this time of its loop, the kernel's pages are
+    // under a lease, or the client drops them itself. Those that programs store into, or only
+    // execute, do not expire.
+    static Nanos page_deadline(std::span<const Record> records);
+    static std::vector<InodeId> files_that_expire(std::span<const Record> records);
     static constexpr size_t kFirstRecords = 1'024;
 
     // --- before the answer to a request
@@ -95,6 +101,7 @@ private:
     std::map<InodeId, Slot> stores_;  // files with KernelPages::has_stores
     std::set<std::string> metads_;
     Slot replays_ = 0;
+    Slot deadline_ = 0;
     uint64_t losses_seen_ = 0;
     Timer slow_timer_;
     Lifetime lifetime_;

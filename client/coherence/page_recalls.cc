@@ -218,17 +218,19 @@ void Pages::tick() {
     }
 }
 
-// It is repeated, because a page that is locked or mapped stays. A sweep could send dirty pages,
-// which would wait here for the session.
+// A sweep of pages that programs may store into would wait here for the session, and could lose a
+// direct read. They are only evicted, which spares the locked and mapped ones, and so is repeated.
 void Pages::evict_expired() {
-    if (meta_.lease_valid() || evictions_ > 0 || !files_.act) return;
+    if (meta_.lease_valid()) return;
+    const bool may_evict = evictions_ == 0 && files_.act;
     for (const auto& [ino, inode] : Inodes::Table(inodes_.all())) {
         if (!inode->pages.is_covered() || inode->pages.has_sweep()) continue;
-        ++evictions_;
-        files_.act(ino, PageAction::evict, [this, inode = inode](bool is_done) {
-            --evictions_;
-            if (!is_done && !inode->opens.has_mappers() && !meta_.lease_valid()) give_up(inode);
-        });
+        if (!inode->opens.has_mappers()) {
+            if (!inode->opens.is_only_executed()) give_up(inode);
+        } else if (may_evict) {
+            ++evictions_;
+            files_.act(ino, PageAction::evict, [this](bool) { --evictions_; });
+        }
     }
 }
 

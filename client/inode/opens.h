@@ -123,6 +123,7 @@ public:
     uint32_t writers() const { return writers_; }
     bool has_direct_writers() const { return direct_writers_ > 0; }
     bool has_mappers() const { return mappers_ > 0; }
+    bool is_only_executed() const { return executors_ == handles_; }
     uint32_t operations() const { return operations_; }
     bool wanted() const { return handles_ > 0 || operations_ > 0 || keeps_locks_; }
     OpenUse use() const { return {writers_ > 0, executors_ > 0}; }  // by the handles

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // ClientProcess: a child of a guard that serves the mount, or is about to. Move-only.
-// single-thread: the guard, which has no other threads and so may fork.
+// single-thread: the guard, whose other threads hold no lock, so that it may fork.
 #pragma once
 
 #include <sys/types.h>

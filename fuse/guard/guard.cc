@@ -18,6 +18,7 @@
 
 #include "common/base/log.h"
 #include "fuse/guard/client_process.h"
+#include "fuse/guard/page_expiry.h"
 #include "fuse/kernel/kernel_connection.h"
 #include "fuse/kernel/kernel_mount.h"
 
@@ -74,6 +75,7 @@ private:
     std::optional<Successor> successor_;
     std::optional<GuardPacket> serving_;  // the last such message, with the ledger
     std::string failure_;                 // the last words of a client that could not start
+    PageExpiry page_expiry_;
     bool is_detached_ = false;
     bool is_stopping_ = false;
     bool has_handed_over_ = false;
@@ -93,6 +95,8 @@ std::optional<int> Guard::run() {
         take_signals();
         const bool has_ended = client_.has_ended();
         while (auto packet = client_.link().receive_now()) on_client(std::move(*packet));
+        if (serving_ && serving_->fds[kStateSlot] && !is_stopping_)
+            page_expiry_.check(*serving_, connection_->device(), has_ended);
         if (has_ended && !restart()) return give_up();
         watch_successor();
         if (has_handed_over_) return std::nullopt;

@@ -252,6 +252,13 @@ void raise_size(int fd, uint64_t node, uint64_t size) {
         LFS_LOG(debug, "the kernel takes no size of node {}: {}", node, std::strerror(errno));
 }
 
+void invalidate_pages(int fd, uint64_t node) {
+    fuse_notify_inval_inode_out all = {node, 0, 0};
+    fuse_out_header header = {sizeof header + sizeof all, FUSE_NOTIFY_INVAL_INODE, 0};
+    const iovec parts[] = {{&header, sizeof header}, {&all, sizeof all}};
+    [[maybe_unused]] const ssize_t written = writev(fd, parts, std::size(parts));
+}
+
 // A STORE of no bytes ends when the kernel has searched for the node.
 bool has_node(int fd, uint64_t node) {
     fuse_notify_store_out store = {node, 0, 0, 0};

@@ -76,6 +76,9 @@ Bytes statx_reply(const client::Attr& attr);
 // Makes the kernel's size of a file at least `size`. It may wait for the lock of the last page.
 void raise_size(int fd, uint64_t node, uint64_t size);
 
+// Drops the cached pages of a file. It waits for those that are locked or dirty.
+void invalidate_pages(int fd, uint64_t node);
+
 // Whether the kernel has this node now. The question changes nothing.
 bool has_node(int fd, uint64_t node);
 

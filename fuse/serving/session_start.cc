@@ -14,28 +14,12 @@
 #include "client/saved_losses.h"
 #include "common/base/log.h"
 #include "common/base/release.h"
-#include "fuse/guard/device_gate.h"
-#include "fuse/guard/request_journal.h"
+#include "fuse/guard/ledger_file.h"
 #include "fuse/kernel/kernel_connection.h"
 #include "fuse/kernel/kernel_mount.h"
 #include "fuse/serving/session.h"
 
 namespace lumeofs::fusefs {
-namespace {
-
-using LedgerRecord = client::CrashLedger::Record;
-
-// A guard keeps only one file for its client, so a journal and the gate precede the ledger in it.
-// CrashLedger::kVersion covers this layout.
-size_t gate_offset(const InitFlags& flags) { return flags.resends() ? 0 : RequestJournal::kBytes; }
-size_t ledger_offset(const InitFlags& flags) { return gate_offset(flags) + kDeviceGateBytes; }
-
-std::span<LedgerRecord> ledger_records(const SharedMemory& memory, const InitFlags& flags) {
-    const MutableView bytes = memory.bytes().subspan(ledger_offset(flags));
-    return {reinterpret_cast<LedgerRecord*>(bytes.data()), bytes.size() / sizeof(LedgerRecord)};
-}
-
-}  // namespace
 
 Status Session::mount() {
     wire::GuardMessageT message;
@@ -192,14 +176,14 @@ void Session::recover_request(Bytes request, wire::SavedMountT* state) {
 
 Result<wire::SavedMountT> Session::recover(OwnedFd ledger) {
     LFS_ASSIGN(const SharedMemory memory, SharedMemory::map(std::move(ledger)));
-    if (memory.bytes().size() < ledger_offset(init_flags_))
+    const LedgerLayout layout(init_flags_);
+    if (layout.records(memory).empty())
         return Status(Errc::corrupt, "the crashed client's ledger is truncated");
-    close_device_gate(memory.bytes().subspan(gate_offset(init_flags_)));
-    LFS_ASSIGN(wire::SavedClientT saved,
-               client::CrashLedger::read(ledger_records(memory, init_flags_)));
+    close_device_gate(memory.bytes().subspan(layout.gate_offset()));
+    LFS_ASSIGN(wire::SavedClientT saved, client::CrashLedger::read(layout.records(memory)));
     wire::SavedMountT state;
     state.client = std::make_unique<wire::SavedClientT>(std::move(saved));
-    client::CrashLedger::read_generations(ledger_records(memory, init_flags_), &state);
+    client::CrashLedger::read_generations(layout.records(memory), &state);
     if (!init_flags_.resends()) {
         LFS_ASSIGN(std::vector<Bytes> requests, RequestJournal::read(memory.bytes()));
         for (Bytes& one : requests) recover_request(std::move(one), &state);
@@ -227,12 +211,12 @@ void Session::restore(wire::SavedMountT& state) {
 }
 
 Status Session::create_ledger_memory() {
-    const size_t size =
-        ledger_offset(init_flags_) + client::CrashLedger::kFirstRecords * sizeof(LedgerRecord);
+    const LedgerLayout layout(init_flags_);
+    const size_t size = layout.file_size(client::CrashLedger::kFirstRecords);
     LFS_ASSIGN(SharedMemory memory, SharedMemory::create("lumeofs-ledger", size));
     // The ledger's own mapping moves when it grows.
     LFS_ASSIGN(SharedMemory gate, SharedMemory::map(OwnedFd::copy_of(memory.fd())));
-    install_device_gate(std::move(gate), gate_offset(init_flags_));
+    install_device_gate(std::move(gate), layout.gate_offset());
     if (!init_flags_.resends()) {
         LFS_ASSIGN(SharedMemory fixed, SharedMemory::map(OwnedFd::copy_of(memory.fd())));
         journal_ = std::make_unique<RequestJournal>(std::move(fixed));
@@ -249,10 +233,9 @@ void Session::start_ledger() {
         LFS_LOG(warn, "a crashed client will not be restarted: {}", created.text());
         return;
     }
-    const auto grow = [this](size_t count) {
-        const size_t size = ledger_offset(init_flags_) + count * sizeof(LedgerRecord);
-        const bool grown = ledger_memory_.grow(size).is_ok();
-        return grown ? ledger_records(ledger_memory_, init_flags_) : std::span<LedgerRecord>();
+    const auto grow = [this, layout = LedgerLayout(init_flags_)](size_t count) {
+        const bool grown = ledger_memory_.grow(layout.file_size(count)).is_ok();
+        return grown ? layout.records(ledger_memory_) : std::span<LedgerLayout::Record>();
     };
     ledger_ = std::make_unique<client::CrashLedger>(loop_, vfs_, grow, alive_at_);
     barrier_.set_ledger(ledger_.get());

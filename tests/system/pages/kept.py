@@ -124,16 +124,28 @@ def cached_pages(pages):
     return sum(state & 1 for state in states)
 
 
-def cut_off(lab, _size):
+def expires(name, processes, mode, is_mapped):
     """The kernel would serve a cached read of an open file after the lease has expired."""
-    metads = [process for name, process in lab.running.items() if name.startswith("master")]
-    with (open(new_file("cut off", MIB), "rb", buffering=0) as file,
-          mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY) as untouched):
-        contents = file.read()
-        assert cached_pages(untouched) > 0
-        for metad in metads:
-            metad.send_signal(signal.SIGSTOP)
-        until(lambda: cached_pages(untouched) == 0)
-        for metad in metads:
-            metad.send_signal(signal.SIGCONT)
+    with (open(new_file(name, MIB), mode, buffering=0) as file,
+          mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY) as mapping):
+        contents = mapping[:] if is_mapped else file.read()
+        assert cached_pages(mapping) > 0
+        for process in processes:
+            os.kill(process, signal.SIGSTOP)
+        try:
+            until(lambda: cached_pages(mapping) == 0, 30)
+        finally:
+            for process in processes:
+                os.kill(process, signal.SIGCONT)
         assert os.pread(file.fileno(), MIB, 0) == contents
+
+
+def cut_off(lab, _size):
+    metads = [process.pid for name, process in lab.running.items() if name.startswith("master")]
+    expires("cut off", metads, "rb", is_mapped=True)
+    expires("cut off writer", metads, "r+b", is_mapped=False)
+
+
+def stopped_client(_lab, _size):
+    client = sh("pgrep -f '^lumeofs-fuse .* here ' | grep -Fx \"$(pgrep -x lumeofs-fuse)\"")
+    expires("stopped", [int(client)], "rb", is_mapped=True)

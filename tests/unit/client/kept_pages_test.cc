@@ -144,14 +144,19 @@ TEST_CASE("kept pages: those of a closed file stay up to the first byte that has
     CHECK_FALSE(t.local.open(t.ino, 0)->keep_cache);
 }
 
-TEST_CASE("kept pages: they are evicted when the session's leases expire") {
-    CachedFile t(0);
-    t.cluster.run_for(kMinute);
-    CHECK(t.evictions == 0);
-    t.local.cut_off();
-    REQUIRE(t.cluster.run_until([&] { return !t.local.vfs->status().lease_valid; }));
-    t.cluster.run_for(kMillisecond);
-    CHECK(t.evictions > 0);
+TEST_CASE("kept pages: they go when the session's leases expire") {
+    for (const uint32_t flags : {0U, 2U, OpenMode::kExecute}) {
+        CAPTURE(flags);
+        CachedFile t(flags);
+        t.cluster.run_for(kMinute);
+        CHECK(t.evictions == 0);
+        CHECK(t.kept == t.kSize);
+        t.local.cut_off();
+        REQUIRE(t.cluster.run_until([&] { return !t.local.vfs->status().lease_valid; }));
+        t.cluster.run_for(10 * kMillisecond);
+        CHECK((t.evictions > 0) == (flags == 2));
+        CHECK(t.kept == (flags == 0 ? 0 : t.kSize));
+    }
 }
 
 }  // namespace

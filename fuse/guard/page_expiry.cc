@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fuse/guard/page_expiry.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <atomic>
+#include <ctime>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "fuse/guard/ledger_file.h"
+
+namespace lumeofs::fusefs {
+namespace {
+
+constexpr size_t kThreadsMax = 64;
+
+struct Files {
+    OwnedFd device;
+    std::vector<InodeId> inodes;
+    std::atomic<size_t> next = 0;
+};
+
+// An invalidation waits for a page that the client has yet to read, so it needs a thread. That
+// takes no lock but malloc's, so the guard can still fork.
+void* invalidate(void* argument) {
+    const std::unique_ptr<std::shared_ptr<Files>> owner(
+        static_cast<std::shared_ptr<Files>*>(argument));
+    Files& files = **owner;
+    for (size_t at = files.next++; at < files.inodes.size(); at = files.next++)
+        invalidate_pages(files.device.get(), files.inodes[at].value);
+    return nullptr;
+}
+
+Nanos boot_time() {
+    timespec now = {};
+    clock_gettime(CLOCK_BOOTTIME, &now);
+    return now.tv_sec * kSecond + now.tv_nsec;
+}
+
+}  // namespace
+
+void PageExpiry::check(const GuardPacket& serving, int device, bool has_died) {
+    const Bytes& init = serving.message.init_request;
+    if (serving.message.ledger_version != client::CrashLedger::kVersion) return;
+    const auto file = SharedMemory::map(OwnedFd::copy_of(serving.fds[kStateSlot].get()));
+    if (!file) return;
+    InitFlags flags;
+    flags.offered(*reinterpret_cast<const fuse_in_header*>(init.data()), init.size());
+    const auto records = LedgerLayout(flags).records(*file);
+    const Nanos deadline = client::CrashLedger::page_deadline(records);
+    if (!has_died && boot_time() < deadline) return;
+    if (std::exchange(expired_, deadline) == deadline) return;
+    const auto files = std::make_shared<Files>();
+    files->device = OwnedFd::copy_of(device);
+    files->inodes = client::CrashLedger::files_that_expire(records);
+    for (size_t i = 0; i < std::min(files->inodes.size(), kThreadsMax); ++i) {
+        auto argument = std::make_unique<std::shared_ptr<Files>>(files);
+        pthread_t thread = {};
+        if (pthread_create(&thread, nullptr, invalidate, argument.get()) != 0) return;
+        std::ignore = argument.release();
+        pthread_detach(thread);
+    }
+}
+
+}  // namespace lumeofs::fusefs
