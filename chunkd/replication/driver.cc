@@ -88,12 +88,6 @@ void Driver::stop() {
     open_outbox();
 }
 
-bool Driver::quiet() const {
-    const auto all = table_.all();
-    return *writes_ == 0 && inbox_.empty() && peer_inbox_.empty() &&
-           std::all_of(all.begin(), all.end(), [](const Replica& one) { return one->idle(); });
-}
-
 // ----------------------------------------------------------------------------------------- clients
 
 void Driver::write(

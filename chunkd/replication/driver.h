@@ -97,8 +97,6 @@ public:
     // The chunk was taken out of the trash: its state is read again at its next use.
     void reload(ChunkId chunk) { table_.forget(chunk, Errc::unavailable); }
 
-    // Is nothing under way? (For a clean stop and tests.)
-    bool quiet() const;
     ChunkReplica* find(ChunkId chunk) { return table_.find(chunk).get(); }  // null if not loaded
     const ReplicationStats& statistics() const { return stats_; }
     Shards& shards() { return shards_; }

@@ -63,8 +63,6 @@ void MetadDuties::stop() {
     report_.stop();
 }
 
-Nanos MetadDuties::cluster_time() const { return loop_.now() + cluster_offset_; }
-
 std::vector<std::unique_ptr<wire::DiskInfoT>> MetadDuties::disks() const {
     std::vector<std::unique_ptr<wire::DiskInfoT>> disks;
     for (const store::DiskInfo& disk : store_.disks()) {
@@ -120,7 +118,6 @@ void MetadDuties::fill_heartbeat(wire::HeartbeatT* beat) {
 void MetadDuties::on_beat(const wire::HeartbeatReplyT& reply) {
     if (names_displaced_) displaced_.clear();
     lost_answered_ = lost_sent_;
-    cluster_offset_ = reply.cluster_time_ns - loop_.now();
     // Another leader knows nothing of what we hold. Only a heartbeat's reply names the term.
     const bool reported_to_unknown = group_->term() == 0 && report_.has_progressed();
     if (group_->on_beat(reply) || reported_to_unknown) report_.begin_staggered();

@@ -42,8 +42,6 @@ public:
     // At each start, to each new leader, every hour, and when a disk fails.
     void report_holdings();
 
-    Nanos cluster_time() const;
-
 private:
     Loop& loop_;
     store::ChunkStore& store_;
@@ -52,7 +50,6 @@ private:
     Needs needs_;
     uint64_t incarnation_ = 0;
     uint64_t nodes_version_ = 0;
-    Nanos cluster_offset_ = 0;
     std::vector<ChunkId> displaced_;  // until a heartbeat that names them is answered
     bool names_displaced_ = false;    // the last heartbeat
     Nanos displaced_due_ = 0;

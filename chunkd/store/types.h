@@ -296,20 +296,15 @@ struct BadBlock {
 };
 
 struct StoreStats {
-    uint64_t writes = 0;  // records made durable
-    uint64_t write_bytes = 0;
-    uint64_t direct_bytes = 0;  // of them straight home
+    uint64_t writes = 0;        // records made durable
+    uint64_t direct_bytes = 0;  // of writes, that went straight home
     uint64_t shared_bytes = 0;  // of clones, that were not written
     uint64_t reads = 0;
     uint64_t read_bytes = 0;
-    uint64_t log_batches = 0;
     uint64_t log_bytes = 0;
     uint64_t log_syncs = 0;
     uint64_t home_syncs = 0;
-    uint64_t sync_nanos = 0;  // time spent in log syncs, by the loop's clock
-    uint64_t sync_nanos_max = 0;
     uint64_t checkpoints = 0;
-    uint64_t checkpoint_nanos_max = 0;  // longest slice
     uint64_t bad_blocks_seen = 0;
     uint64_t blocking_calls = 0;  // disk calls on the loop, since opening
     uint64_t log_live_bytes = 0;  // now

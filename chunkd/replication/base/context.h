@@ -43,20 +43,10 @@ public:
 };
 
 struct ReplicationStats {
-    uint64_t writes = 0;
     uint64_t reads = 0;
-    uint64_t forwards = 0;
     uint64_t redirects = 0;
-    uint64_t stale_epochs = 0;
-    uint64_t gaps = 0;
-    uint64_t settlements = 0;      // a new primary asked all members
-    uint64_t settled_records = 0;  // records that it had to write again
-    uint64_t voided_writes = 0;    // writes of members that the primary did not have
     uint64_t reports = 0;
-    uint64_t fills = 0;
     uint64_t filled_blocks = 0;
-    uint64_t joins = 0;
-    uint64_t corrupt_blocks = 0;
     uint64_t repaired_blocks = 0;
 };
 

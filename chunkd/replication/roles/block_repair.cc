@@ -24,7 +24,6 @@ void BlockRepair::repair(ChunkId chunk, const std::vector<uint32_t>& blocks, Sta
     job.blocks.insert(blocks.begin(), blocks.end());
     job.waiters.push_back(std::move(done));
     if (!fresh) return;
-    host_.stats().corrupt_blocks += blocks.size();
     host_.loop().post(lifetime_.guard([this, chunk] {
         auto copy = look_(chunk);
         if (!copy.is_ok()) return finish(chunk, copy.status());

@@ -36,7 +36,6 @@ public:
     ~BlockRepair();
 
     void repair(ChunkId chunk, const std::vector<uint32_t>& blocks, StatusDone done);
-    size_t under_way() const { return jobs_.size(); }
 
 private:
     struct Job {

@@ -111,7 +111,6 @@ void ClientRequests::answer(const ChunkAnswer& to, Errc errc, bool send_config) 
     wire::ChunkReplyT reply;
     reply.errc = static_cast<uint16_t>(errc);
     reply.free_bytes = replica_.least_room();
-    if (errc == Errc::stale_epoch) ++host_.stats().stale_epochs;
     if (send_config) reply.grant = copy_.grant();
     to(std::move(reply), {});
 }
@@ -196,7 +195,6 @@ void ClientRequests::handle(const std::shared_ptr<ClientWrite>& write) {
 }
 
 void ClientRequests::forward(const std::shared_ptr<ClientWrite>& write) {
-    ++host_.stats().forwards;
     Nanos timeout = kRpcTimeout;
     if (write->deadline != 0) {
         timeout = std::clamp<Nanos>(write->deadline - host_.loop().now(), 1, kRpcTimeout);

@@ -317,23 +317,19 @@ void Filling::join_done(bool ok) {
     if (!ok) done.errc = static_cast<uint16_t>(broke_off_);
     wire::NodeOpUnion op;
     op.Set(std::move(done));
-    host_.outside().call_metad(std::move(op),
-                               kJoinTimeout,
-                               during_attempt([this, ok](const Result<wire::ConfigReplyT>& result) {
-                                   joined(ok, result);
-                               }));
+    host_.outside().call_metad(
+        std::move(op),
+        kJoinTimeout,
+        during_attempt([this](const Result<wire::ConfigReplyT>& result) { joined(result); }));
 }
 
-void Filling::joined(bool ok, const Result<wire::ConfigReplyT>& result) {
+void Filling::joined(const Result<wire::ConfigReplyT>& result) {
     asking_ = false;
     retry_at_ = host_.loop().now() + kRetry / 2;
     if (!result.is_ok()) return;  // unknown which way it went: tick() asks again
     for (const auto& grant : result->grants) {
         if (!grant || grant->chunk != copy_.chunk().value) continue;
-        if (lead_.learn_from(grant.get())) {
-            if (ok) ++host_.stats().joins;
-            return;  // a new primaryship began
-        }
+        if (lead_.learn_from(grant.get())) return;  // a new primaryship began
         // The same epoch and another joiner, or none: ours was given up.
         if (grant->epoch == copy_.config().epoch.value && grant->joiner != node_.value) {
             return lead_.change_joiner(NodeId{grant->joiner});

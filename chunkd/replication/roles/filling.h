@@ -72,7 +72,7 @@ private:
     void copied(const Run& run, const RpcReply& reply);
     void finish();
     void join_done(bool ok);
-    void joined(bool ok, const Result<wire::ConfigReplyT>& result);
+    void joined(const Result<wire::ConfigReplyT>& result);
 
     ReplicaHost& host_;
     Primaryship& lead_;

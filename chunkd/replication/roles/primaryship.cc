@@ -54,7 +54,6 @@ void Primaryship::take_over(Primaryship& before) {
 }
 
 void Primaryship::begin() {
-    ++host_.stats().settlements;
     host_.wake(copy_.chunk());
     if (!planted_bug("chunkd.no_reconcile")) return recovery_.begin();
     for (OtherCopy& one : others_) one.gathered = true;
@@ -158,7 +157,6 @@ void Primaryship::accept(const std::shared_ptr<ClientWrite>& write) {
     std::vector<uint32_t> bad;
     const Status status = submit(std::move(named), &bad);
     if (status.is_ok()) {
-        ++host_.stats().writes;
         copy_.voids().written(session, request.write_no);
         taken_.add(session, request.write_no, request.lowest_outstanding);
         return send_and_answer();
@@ -348,7 +346,6 @@ bool Primaryship::is_unsure() const {
 
 void Primaryship::fill(NodeId joiner) {
     filling_ = std::make_shared<Filling>(host_, *this, copy_, joiner);
-    ++host_.stats().fills;
     host_.wake(copy_.chunk());
     filling_->start();
 }

@@ -137,7 +137,6 @@ void Primaryship::replicated(const Sent& sent, const RpcReply& rpc) {
         return send_and_answer();
     }
     if (errc != Errc::gap) return failed(*other, errc);
-    ++host_.stats().gaps;
     lacks_writes(*other, from_wire(reply.applied.get()));
 }
 

@@ -228,7 +228,6 @@ void Recovery::list_ranges() {
             range.void_session = SessionId{one.session()};
             range.void_write_no = one.write_no();
             if (range.length != 0) ranges_.push_back(range);
-            if (range.void_session) ++host_.stats().voided_writes;
         }
     }
     if (ranges_.empty()) ranges_.emplace_back();
@@ -300,7 +299,6 @@ Status Recovery::write_piece(const Range& range, uint64_t length) {
             write.checksums = slice_checksums(*blocks, range.offset, length, &write.data);
         }
         status = lead_.submit(std::move(write), &bad);
-        if (status.is_ok()) ++host_.stats().settled_records;
     }
     if (status.code() != Errc::corrupt || bad.empty()) return status;
     repairing_ = true;

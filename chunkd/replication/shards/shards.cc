@@ -212,7 +212,6 @@ void Shards::heal(ChunkId id, const std::vector<uint32_t>& bad, StatusDone done)
     job->bad.insert(bad.begin(), bad.end());
     job->waiting.push_back([done = std::move(done)](const auto& blocks) { done(blocks.status()); });
     if (!is_new) return;
-    host_.stats().corrupt_blocks += bad.size();
     job->stripe.id = id;
     wire::GetConfigsT question;
     question.node = host_.self().value;

@@ -73,7 +73,6 @@ Result<bool> CheckpointSchedule::carry(Checkpoint& checkpoint) {
 
 void CheckpointSchedule::slice() {
     if (!log_.flush().is_ok()) return;
-    const Nanos before = loop_.now();
     auto checkpoint = std::exchange(under_way_, nullptr);
     const auto advance = [&]() -> Result<bool> {
         if (!checkpoint) {
@@ -97,8 +96,6 @@ void CheckpointSchedule::slice() {
         }));
         finished_at_ = wal_.last_synced();
     }
-    stats_.checkpoint_nanos_max =
-        std::max(stats_.checkpoint_nanos_max, static_cast<uint64_t>(loop_.now() - before));
 }
 
 Status CheckpointSchedule::now() {

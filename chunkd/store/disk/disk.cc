@@ -318,7 +318,6 @@ Status Disk::write(WriteRecord record, Payload payload, Done done, std::vector<u
     space_.open_reserve(false);
     LFS_TRY(planned);
     headroom_.note_write(record.chunk, record.offset, payload.data.size());
-    stats_.write_bytes += payload.data.size();
     health_.writes.count(payload.data.size(), loop_.now());
     const bool whole = create || (record.kind == RecordKind::set_epoch && record.whole);
     if (whole) change.record().aux = chunks_.losses();

@@ -107,8 +107,6 @@ Status GroupCommit::flush() {
 void GroupCommit::synced(uint64_t batch, Nanos began) {
     const Nanos took = queue_.disk_time_since(began);
     health_.writes.times.add(took, loop_.now());
-    stats_.sync_nanos += static_cast<uint64_t>(took);
-    stats_.sync_nanos_max = std::max(stats_.sync_nanos_max, static_cast<uint64_t>(took));
     durable_ = std::max(durable_, batch);
     std::erase_if(unsynced_, [batch](const auto& chunk) { return chunk.second <= batch; });
     const std::vector<Done> group = std::move(queued_.front());
@@ -141,7 +139,6 @@ Status GroupCommit::write() {
         LFS_ASSIGN(WalPlace first_image,
                    wal_.append(batch.records.out(), batch.record_count, batch.images));
         note_places(batch, first_image);
-        ++stats_.log_batches;
         stats_.log_bytes += Wal::batch_bytes(batch.records.size(), batch.refs.size());
     }
     batches_.clear();
