@@ -363,8 +363,6 @@ NodeStatus Core::status() const {
     s.last_term = log_.last_term();
     s.membership = membership();
     s.membership_index = memberships_.back().first;
-    s.tail_entries = log_.tail_entries();
-    s.reads_pending = reads_pending_;
     s.failed = failed_;
     s.installing = installing_.has_value();
     s.round = round_;
@@ -372,7 +370,6 @@ NodeStatus Core::status() const {
     s.leader_start = leader_start_;
     s.transfer_target = transfer_ ? transfer_->target : NodeId{};
     s.quorum_round = transfer_ && transfer_->timeout_sent ? 0 : quorum_round_;
-    s.quorum_contact_ticks = static_cast<uint32_t>(ticks_ - quorum_contact_tick_);
     for (const auto& [id, progress] : progress_) {
         FollowerStatus f;
         f.id = id;

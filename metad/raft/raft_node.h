@@ -88,9 +88,6 @@ struct NodeStatus {
     LogIndex leader_start;
     uint64_t round = 0;
     uint64_t quorum_round = 0;
-    uint32_t quorum_contact_ticks = 0;  // leader: ticks since the newest quorum round was begun
-    uint64_t reads_pending = 0;
-    uint64_t tail_entries = 0;  // entries held in memory
     bool failed = false;
     bool installing = false;
     std::vector<FollowerStatus> followers;  // leader only, by id

@@ -74,8 +74,6 @@ struct ChunkdFacts {
     std::string refused;
     std::string key_refusal;  // why its logins fail
     std::string duplicate;    // why a second server with this identity was just refused
-    uint64_t incarnation = 0, pending_orders = 0;
-    bool sent_heartbeat = false;  // to this leader
     std::optional<Progress> migration;
 
     bool online() const { return state == wire::NodeState::online; }

@@ -148,9 +148,6 @@ ChunkdFacts chunkd_of(const LeaderParts& at,
     if (const auto& keys = leader.settings.keys; keys && keys->refused_chunkds.contains(row.id))
         node.key_refusal = keys->refused_chunkds.at(row.id).reason;
     if (now < live.duplicates.reported_until) node.duplicate = live.duplicates.report;
-    node.incarnation = row.incarnation.value;
-    node.pending_orders = live.orders.size();
-    node.sent_heartbeat = live.last_beat != 0;
     if (const auto asked =
             record::Maintenance::load(leader.records(), row.id, leader.loop.wall_now())) {
         node.maintenance_until = asked->until;

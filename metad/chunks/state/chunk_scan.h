@@ -58,10 +58,9 @@ public:
             return state.under_replicated(members, after, limit);
         });
     }
-    ScanPage<ChunkRow> overfull(StateMachine& state, uint32_t limit, const Loaded& loaded = {}) {
-        return read<ChunkRow>(state, limit, loaded, [=, &state](ChunkId after) {
-            return state.overfull(after, limit);
-        });
+    ScanPage<ChunkRow> overfull(StateMachine& state, uint32_t limit) {
+        return read<ChunkRow>(
+            state, limit, {}, [=, &state](ChunkId after) { return state.overfull(after, limit); });
     }
     ScanPage<ChunkRow> spreadable(StateMachine& state, uint32_t limit) {
         return read<ChunkRow>(state, limit, {}, [=, &state](ChunkId after) {
@@ -72,19 +71,13 @@ public:
             return rows;
         });
     }
-    ScanPage<ChunkRow> with_marks(StateMachine& state,
-                                  size_t marks,
-                                  uint32_t limit,
-                                  const Loaded& loaded = {}) {
-        return read<ChunkRow>(state, limit, loaded, [=, &state](ChunkId after) {
+    ScanPage<ChunkRow> with_marks(StateMachine& state, size_t marks, uint32_t limit) {
+        return read<ChunkRow>(state, limit, {}, [=, &state](ChunkId after) {
             return state.chunks_with_marks(marks, after, limit);
         });
     }
-    ScanPage<ChunkId> stripes_of_node(StateMachine& state,
-                                      NodeId node,
-                                      uint32_t limit,
-                                      const Loaded& loaded = {}) {
-        return read<ChunkId>(state, limit, loaded, [=, &state](ChunkId after) {
+    ScanPage<ChunkId> stripes_of_node(StateMachine& state, NodeId node, uint32_t limit) {
+        return read<ChunkId>(state, limit, {}, [=, &state](ChunkId after) {
             return state.stripes_of_node(node, after, limit);
         });
     }
