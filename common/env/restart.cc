@@ -125,19 +125,11 @@ void check_installed_config(Loop& loop, std::function<void(Status)> done) {
             Status(Errc::config,
                    "it would not start again: " + errors->substr(at, errors->find('\n', at) - at)));
     };
-    const auto check = [&loop](const char* flag, const OutputDone& then) {
-        run_installed(loop,
-                      {"-config", restart_state.config_file, flag},
-                      STDERR_FILENO,
-                      kConfigCheckPatience,
-                      then);
-    };
-    // Before a downgrade, the installed program may be too old to check the files.
-    check("-check-files", [check, judge](const Result<std::string>& errors) {
-        if (errors && errors->find("unknown argument '-check-files'") != std::string::npos)
-            return check("-check-config", judge);
-        judge(errors);
-    });
+    run_installed(loop,
+                  {"-config", restart_state.config_file, "-check-files"},
+                  STDERR_FILENO,
+                  kConfigCheckPatience,
+                  judge);
 }
 
 // Once: a second signal would end the process at once.
