@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/dev_mount.h"
 
+#include <absl/strings/str_join.h>
 #include <signal.h>
 #include <sys/mount.h>
 #include <unistd.h>
@@ -38,12 +39,6 @@ void kill_mount(pid_t guard) {
     wait_for_end(guard, 10 * kSecond);
 }
 
-std::string joined(const std::vector<std::string>& parts) {
-    std::string text;
-    for (const std::string& part : parts) text += (text.empty() ? "" : ",") + part;
-    return text;
-}
-
 std::vector<std::string> mount_command(const std::string& dir, const DevShape& shape) {
     std::vector<std::string> command = {own_directory() + "/lumeofs-fuse"};
     if (shape.embedded) {
@@ -55,7 +50,7 @@ std::vector<std::string> mount_command(const std::string& dir, const DevShape& s
     }
     std::string options = geteuid() == 0 ? "allow_other,idmap,nosuid,nodev," : "";
     if (shape.secure && !shape.embedded) options += "key_file=" + dev_key_file(dir, "mount") + ",";
-    for (const std::string& argument : {joined(metads_of(shape)),
+    for (const std::string& argument : {absl::StrJoin(metads_of(shape), ","),
                                         shape.mount,
                                         std::string("-f"),
                                         std::string("-o"),

@@ -96,14 +96,7 @@ ApiAnswer acceptance_error(const std::string& path, int error) {
     const std::string command = "lumeofs sync --accept-loss " + shell_word(path);
     if (error == EIO)
         return api_error(503, "unavailable", "the mount's client was restarted meanwhile", command);
-    Json figures;
-    if ((error != ENODATA && error != EOPNOTSUPP) ||
-        read_mount_json(path, kStatsAttribute, &figures) != 0)
-        return sync_error(path, error);
-    return api_error(409,
-                     "unsupported",
-                     "the client of " + path + " is too old for --accept-loss, and fences nobody",
-                     "lumeofs sync " + shell_word(path));
+    return sync_error(path, error);
 }
 
 }  // namespace
