@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "common/base/text.h"
 #include "common/base/words.h"
 #include "http/open_routes.h"
 
@@ -26,13 +27,6 @@ constexpr std::pair<std::string_view, std::string_view> kShortPaths[] = {
     {"/debug/pprof/profile", "/debug/pprof/profile"},
     {"/debug/pprof/heap", "/debug/pprof/heap"},
 };
-
-// Takes the text before `mark` out of `rest`.
-std::string_view take_until(std::string_view& rest, char mark) {
-    const std::string_view part = rest.substr(0, rest.find(mark));
-    rest.remove_prefix(std::min(rest.size(), part.size() + 1));
-    return part;
-}
 
 // Forms encode a space as +. Other values keep theirs: ec:4+2, 12:00+01:00.
 bool is_file_name(std::string_view key) {

@@ -11,6 +11,7 @@
 
 #include "common/auth/key_file.h"
 #include "common/base/quantities.h"
+#include "common/base/text.h"
 #include "common/config/addresses.h"
 #include "common/env/daemon.h"
 #include "common/env/local_address.h"
@@ -100,9 +101,7 @@ Result<Settings> settings_of(const char* source, const char* key_file, const cha
     Settings settings;
     LFS_TRY(take_source(source, &settings.client));
     for (std::string_view rest = options ? options : ""; !rest.empty();) {
-        const std::string_view option = rest.substr(0, rest.find(','));
-        LFS_TRY(take_option(option, &settings));
-        rest.remove_prefix(std::min(option.size() + 1, rest.size()));
+        LFS_TRY(take_option(take_until(rest, ','), &settings));
     }
     LFS_TRY(take_key(key_file, &settings.client));
     settings.caller = this_process();

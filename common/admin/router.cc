@@ -56,9 +56,7 @@ Router::Router(Note note) : note_(std::move(note)) {
 
 void Router::add(std::string_view route, Right right, Handler handler) {
     std::vector<std::string_view> words;
-    for (size_t at = 0; at < route.size(); at += words.back().size() + 1) {
-        words.push_back(route.substr(at, route.find(' ', at) - at));
-    }
+    for (std::string_view rest = route; !rest.empty();) words.push_back(take_until(rest, ' '));
     const ApiRequest sample{std::string(words[0]), std::string(words[1])};
     LFS_ASSERT(sample.is_about_login() || sample.needs_more_than_view() == (right > Right::view));
     routes_.push_back({route, std::move(words), right, std::move(handler)});

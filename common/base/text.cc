@@ -46,6 +46,12 @@ std::vector<std::string> content_lines(std::string_view text) {
     return lines;
 }
 
+std::string_view take_until(std::string_view& text, char separator) {
+    const std::string_view field = text.substr(0, text.find(separator));
+    text.remove_prefix(std::min(text.size(), field.size() + 1));
+    return field;
+}
+
 size_t utf8_length(std::string_view text) {
     utf8proc_int32_t character = 0;
     const auto* bytes = reinterpret_cast<const utf8proc_uint8_t*>(text.data());

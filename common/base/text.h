@@ -13,6 +13,8 @@ namespace lumeofs {
 std::string_view trim(std::string_view text);
 // The trimmed lines that are not empty once comments, from # onwards, are removed.
 std::vector<std::string> content_lines(std::string_view text);
+// Removes and returns the text before the first `separator`, which is removed too.
+std::string_view take_until(std::string_view& text, char separator);
 
 // The length of the valid UTF-8 sequence at the start of `text`, or 0.
 size_t utf8_length(std::string_view text);

@@ -7,6 +7,7 @@
 #include <map>
 
 #include "common/base/checksum.h"
+#include "common/base/text.h"
 #include "metad/consensus/log_format.h"
 
 namespace lumeofs::consensus {
@@ -46,12 +47,10 @@ bool parse_uuid(std::string_view text, Uuid* uuid) {
 // "key value" lines.
 std::map<std::string, std::string> parse_lines(const std::string& text) {
     std::map<std::string, std::string> lines;
-    for (size_t at = 0; at < text.size();) {
-        const size_t end = std::min(text.find('\n', at), text.size());
-        const std::string line = text.substr(at, end - at);
-        const size_t space = line.find(' ');
-        lines[line.substr(0, space)] = space == std::string::npos ? "" : line.substr(space + 1);
-        at = end + 1;
+    for (std::string_view rest = text; !rest.empty();) {
+        std::string_view line = take_until(rest, '\n');
+        const std::string key(take_until(line, ' '));
+        lines[key] = line;
     }
     return lines;
 }

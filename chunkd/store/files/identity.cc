@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "chunkd/store/files/identity.h"
 
+#include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -53,13 +54,7 @@ Result<std::vector<std::string>> checked_lines(const Bytes& bytes, const std::st
                 " has a bad checksum: it was damaged or edited. Restore the file, or give this "
                 "chunkd an empty directory and let the cluster rebuild its replicas");
     }
-    std::vector<std::string> lines;
-    size_t start = 0;
-    while (start < at) {
-        const size_t end = text.find('\n', start);
-        lines.push_back(text.substr(start, end - start));
-        start = end + 1;
-    }
+    std::vector<std::string> lines = absl::StrSplit(text.substr(0, at), '\n', absl::SkipEmpty());
     return lines;
 }
 

@@ -16,11 +16,11 @@ constexpr size_t kEventTextMax = 600, kEventFieldMax = 200;
 Json event_json(const Journal::Line& line) {
     Json event = {{"at", date_text(line.at)}, {"clock_ms", line.at / kMillisecond}};
     std::string_view rest = line.text;
-    event.set("node_id", take_field(rest, '\t'));
-    event.set("code", take_field(rest, '\t'));
-    event.set("subject", Json::unless_empty(take_field(rest, '\t')));
-    event.set("text", take_field(rest, '\t'));
-    return event.set("request", Json::unless_empty(take_field(rest, '\t')));
+    event.set("node_id", take_until(rest, '\t'));
+    event.set("code", take_until(rest, '\t'));
+    event.set("subject", Json::unless_empty(take_until(rest, '\t')));
+    event.set("text", take_until(rest, '\t'));
+    return event.set("request", Json::unless_empty(take_until(rest, '\t')));
 }
 
 }  // namespace

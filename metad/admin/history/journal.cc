@@ -5,6 +5,7 @@
 
 #include "common/base/checksum.h"
 #include "common/base/log.h"
+#include "common/base/text.h"
 #include "common/base/words.h"
 
 namespace lumeofs::metad {
@@ -18,12 +19,6 @@ std::string line_checksum(std::string_view body) {
 }
 
 }  // namespace
-
-std::string_view take_field(std::string_view& text, char separator) {
-    const std::string_view field = text.substr(0, text.find(separator));
-    text.remove_prefix(std::min(text.size(), field.size() + 1));
-    return field;
-}
 
 void Journal::open(FileSystem& fs, const std::string& dir, Nanos now) {
     fs_ = &fs;
@@ -41,11 +36,11 @@ size_t Journal::load(const std::string& path, Nanos now) {
         return capacity_;  // the next flush starts a new file
     }
     for (std::string_view rest = as_text(*bytes); !rest.empty();) {
-        std::string_view body = take_field(rest, '\n');
-        body = take_field(body, '\0');  // a power failure can extend the file with zeros
-        if (const std::string_view sum = take_field(body, ' '); sum != line_checksum(body))
+        std::string_view body = take_until(rest, '\n');
+        body = take_until(body, '\0');  // a power failure can extend the file with zeros
+        if (const std::string_view sum = take_until(body, ' '); sum != line_checksum(body))
             continue;
-        const uint64_t at = parse_number(take_field(body, ' ')).value_or(0);
+        const uint64_t at = parse_number(take_until(body, ' ')).value_or(0);
         add({static_cast<Nanos>(at), std::string(body)}, now);
     }
     return static_cast<size_t>(std::ranges::count(*bytes, '\n'));

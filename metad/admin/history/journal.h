@@ -59,7 +59,4 @@ private:
     size_t lines_in_file_ = 0;
 };
 
-// Removes and returns the text before the first `separator`, which is removed too.
-std::string_view take_field(std::string_view& text, char separator);
-
 }  // namespace lumeofs::metad

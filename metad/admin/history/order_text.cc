@@ -6,7 +6,6 @@
 #include <algorithm>
 
 #include "common/base/text.h"
-#include "metad/admin/history/journal.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -119,8 +118,8 @@ std::string fill_phrase(std::string_view phrase, const ApiRequest& request) {
     }
     std::string text;
     while (!phrase.empty()) {
-        text += take_field(phrase, '{');
-        const std::string_view clause = take_field(phrase, '}');
+        text += take_until(phrase, '{');
+        const std::string_view clause = take_until(phrase, '}');
         const size_t words = clause.rfind(' ') + 1;
         const std::string_view key = clause.substr(words);
         const std::string value = key == "*" ? request.subject : request.arguments[key].text();

@@ -10,6 +10,7 @@
 #include <span>
 
 #include "common/admin/api.h"
+#include "common/base/text.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -45,7 +46,7 @@ std::span<const SeriesFigure> series_figures(std::string_view server) {
 
 std::optional<double> take_figure(std::string_view& section) {
     constexpr double kLargest = 1e19;  // fits into 64 bits
-    const std::string_view text = take_field(section, ',');
+    const std::string_view text = take_until(section, ',');
     double value = -1;
     std::from_chars(text.data(), text.data() + text.size(), value);
     return value >= 0 && value <= kLargest ? std::optional(value) : std::nullopt;
@@ -96,8 +97,8 @@ void summarize_step(const Journal::Lines& fine, Series::Tier& coarse, Nanos now)
     std::map<std::string_view, std::vector<std::string_view>> sections;
     for (auto point = fine.lower_bound({start}); point != end; ++point) {
         for (std::string_view rest = point->first.text; !rest.empty();) {
-            std::string_view section = take_field(rest, '\t');
-            const std::string_view server = take_field(section, '=');
+            std::string_view section = take_until(rest, '\t');
+            const std::string_view server = take_until(section, '=');
             sections[server].push_back(section);
         }
     }
@@ -172,7 +173,7 @@ std::vector<Json> Series::points(std::string_view server, Nanos span, Nanos now)
             std::string_view rest = std::string_view(line.text).substr(at + mark.size());
             found.push_back(section_json(
                 server,
-                take_field(rest, '\t'),
+                take_until(rest, '\t'),
                 {{"clock_ms", line.at / kMillisecond}, {"step_seconds", tier.step / kSecond}}));
         }
     }

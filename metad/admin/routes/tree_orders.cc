@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/admin/routes/tree_orders.h"
 
+#include <absl/strings/str_split.h>
+
 #include "common/base/quantities.h"
 #include "common/base/words.h"
 #include "metad/jobs/base/paths.h"
@@ -10,11 +12,7 @@ namespace lumeofs::metad {
 
 Result<std::vector<std::string>> names_in(const ApiRequest& request, std::string_view key) {
     const std::string path = request.arguments[key].text();
-    std::vector<std::string> names;
-    for (size_t at = 0, end = 0; at < path.size(); at = end + 1) {
-        end = std::min(path.find('/', at), path.size());
-        if (end > at) names.push_back(path.substr(at, end - at));
-    }
+    std::vector<std::string> names = absl::StrSplit(path, '/', absl::SkipEmpty());
     const bool has_dots = std::ranges::count(names, ".") + std::ranges::count(names, "..") > 0;
     if (!path.empty() && path.size() <= kMaxPathBytes && !has_dots) return names;
     return Status(Errc::inval,

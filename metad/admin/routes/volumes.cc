@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "common/base/node_role.h"
+#include "common/base/text.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/not_yet.h"
 #include "metad/namespace/records/volumes.h"
@@ -54,9 +55,8 @@ Result<NodeId> metad_called(const Leader& leader, const std::string& text) {
 Result<std::vector<NodeId>> hosts_named(Office& at, const VolumeMap& map, const std::string& list) {
     const std::vector<Host> hosts = at.jobs.volumes.hosts(map);
     std::vector<NodeId> named;
-    for (size_t from = 0; from < list.size();) {
-        const std::string word = list.substr(from, list.find(',', from) - from);
-        from += word.size() + 1;
+    for (std::string_view rest = list; !rest.empty();) {
+        const std::string word(take_until(rest, ','));
         LFS_ASSIGN(const NodeId id, metad_called(at.leader, word));
         const auto host = std::ranges::find(hosts, id, &Host::node);
         if (host == hosts.end())

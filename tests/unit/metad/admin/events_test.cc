@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <doctest/doctest.h>
 
+#include "common/base/text.h"
 #include "common/base/words.h"
 #include "metad/admin/history/order_text.h"
 #include "metad/admin/routes.h"
@@ -10,8 +11,8 @@ namespace lumeofs::metad {
 TEST_CASE("events: every admin command has a phrase") {
     for (const Route& route : kRoutes) {
         std::string_view words = route.text;
-        ApiRequest request{std::string(take_field(words, ' ')),
-                           std::string(take_field(words, ' '))};
+        ApiRequest request{std::string(take_until(words, ' ')),
+                           std::string(take_until(words, ' '))};
         request.subject = "*";
         INFO("add to order_text.cc: " << request.method << " " << request.path);
         if (request.is_order() && !request.is_about_login()) CHECK(!order_text(request).empty());
