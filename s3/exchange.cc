@@ -3,6 +3,7 @@
 
 #include "common/base/log.h"
 #include "common/base/text.h"
+#include "common/base/words.h"
 #include "http/access.h"
 #include "s3/admission.h"
 #include "s3/calls/failure.h"
@@ -113,7 +114,7 @@ private:
         origin_ = (has_tls ? "https://" : "http://") + request_.header("host");
         if (request_.method == "OPTIONS") return {};
         if (!is_form_upload(request_)) return start_call(admission_.admit());
-        if (parse_unsigned(request_.header("content-length")) > kBodyBytesMax + kFormTextBytesMax)
+        if (parse_number(request_.header("content-length")) > kBodyBytesMax + kFormTextBytesMax)
             return error(Code::entity_too_large, "the file of a form is limited to 5 GiB");
         LFS_ASSIGN(form_, FormDecoder::open(request_.header("content-type")));
         return {};

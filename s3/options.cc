@@ -66,7 +66,7 @@ Result<AccessKeys::Options> read_cluster_options(const CommandLine& given) {
 
 Status read_listener(const CommandLine& given, Options* options) {
     const std::string address = given.value_or("--listen", "127.0.0.1:9400");
-    const uint64_t port = parse_unsigned(port_of(address)).value_or(0);
+    const uint64_t port = parse_number(port_of(address)).value_or(0);
     options->host = host_of(address);
     options->port = static_cast<uint16_t>(port);
     if (options->host.empty() || port == 0 || port > UINT16_MAX)

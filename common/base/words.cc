@@ -41,9 +41,9 @@ std::string count_text(uint64_t count, std::string_view noun) {
     return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
-std::optional<uint64_t> parse_number(std::string_view text) {
+std::optional<uint64_t> parse_number(std::string_view text, int base) {
     uint64_t number = 0;
-    const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
+    const auto [end, error] = std::from_chars(text.begin(), text.end(), number, base);
     if (error != std::errc() || end != text.end()) return std::nullopt;
     return number;
 }

@@ -22,7 +22,7 @@ std::string size_text(uint64_t bytes);                          // "0 B", "1.5 G
 std::string time_text(Nanos time);                              // "12 s", "6 min", "9 days"
 std::string date_text(Nanos wall);                              // RFC 3339, in UTC
 std::string count_text(uint64_t count, std::string_view noun);  // "1 chunk", "2 chunks"
-std::optional<uint64_t> parse_number(std::string_view text);
+std::optional<uint64_t> parse_number(std::string_view text, int base = 10);
 
 // Of HOST:PORT; port_of() is empty without one.
 std::string host_of(std::string_view address);

@@ -8,13 +8,13 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <charconv>
 #include <cstddef>
 #include <memory>
 #include <vector>
 
 #include "common/admin/figures.h"
 #include "common/base/acl.h"
+#include "common/base/words.h"
 #include "csi/node/host_mounts.h"
 
 namespace lumeofs::csi {
@@ -87,12 +87,10 @@ Status visit_for_group(int fd, dev_t device, gid_t group, std::vector<OpenDirect
 
 Result<std::optional<gid_t>> parse_volume_group(const std::string& text) {
     if (text.empty()) return std::optional<gid_t>();
-    gid_t group = 0;
-    const char* const end = text.data() + text.size();
-    const auto parsed = std::from_chars(text.data(), end, group);
-    if (parsed.ec != std::errc() || parsed.ptr != end || group == static_cast<gid_t>(-1))
+    const uint64_t group = parse_number(text).value_or(UINT64_MAX);
+    if (group >= static_cast<gid_t>(-1))
         return Status(Errc::inval, "volume_mount_group must be a numeric group ID");
-    return std::optional(group);
+    return std::optional(static_cast<gid_t>(group));
 }
 
 Status set_volume_group(const std::string& root, gid_t group) {

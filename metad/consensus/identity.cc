@@ -3,11 +3,11 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <map>
 
 #include "common/base/checksum.h"
 #include "common/base/text.h"
+#include "common/base/words.h"
 #include "metad/consensus/log_format.h"
 
 namespace lumeofs::consensus {
@@ -34,14 +34,11 @@ Status save_text(FileSystem& fs, const std::string& path, const std::string& bod
     return replace_file(fs, path, as_view(text));
 }
 
-bool parse_number(std::string_view text, int base, uint64_t* value) {
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *value, base);
-    return error == std::errc() && end == text.data() + text.size();
-}
-
 bool parse_uuid(std::string_view text, Uuid* uuid) {
-    return text.size() == 32 && parse_number(text.substr(0, 16), 16, &uuid->high) &&
-           parse_number(text.substr(16), 16, &uuid->low);
+    if (text.size() != 32) return false;
+    const auto high = parse_number(text.substr(0, 16), 16), low = parse_number(text.substr(16), 16);
+    if (high && low) *uuid = {.high = *high, .low = *low};
+    return high && low;
 }
 
 // "key value" lines.
@@ -63,9 +60,8 @@ Result<Identity> load_identity(FileSystem& fs, const std::string& path) {
     LFS_ASSIGN(Bytes bytes, read_file(fs, path, kIdentityBytesMax));
     LFS_ASSIGN(std::string text, checked_text(bytes, path));
     std::map<std::string, std::string> lines = parse_lines(text);
-    uint64_t revision = 0;
     Identity identity;
-    if (!parse_number(lines["format_revision"], 10, &revision) || revision != kStorageRevision) {
+    if (parse_number(lines["format_revision"]) != kStorageRevision) {
         return Status(Errc::config,
                       fmt::format("{}: format revision {}, this program supports {}: run the "
                                   "release of lumeofs-metad that wrote it",
@@ -74,14 +70,15 @@ Result<Identity> load_identity(FileSystem& fs, const std::string& path) {
                                   kStorageRevision));
     }
     identity.ready = lines["state"] == "ready";
-    if (!parse_uuid(lines["cluster_id"], &identity.cluster) ||
+    const auto node = parse_number(lines["node_id"]), log_id = parse_number(lines["log_id"], 16);
+    if (!node || !log_id || !parse_uuid(lines["cluster_id"], &identity.cluster) ||
         !parse_uuid(lines["node_uuid"], &identity.node_uuid) ||
-        !parse_number(lines["node_id"], 10, &identity.node.value) ||
         !parse_uuid(lines["life"], &identity.life) ||
-        !parse_number(lines["log_id"], 16, &identity.log_id) ||
         !parse_uuid(lines["known_cluster"], &identity.known)) {
         return Status(Errc::corrupt, path + " is not a valid identity file");
     }
+    identity.node = NodeId{*node};
+    identity.log_id = *log_id;
     return identity;
 }
 

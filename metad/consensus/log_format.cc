@@ -3,9 +3,8 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
-
 #include "common/base/checksum.h"
+#include "common/base/words.h"
 #include "metad/raft/membership.h"
 
 namespace lumeofs::consensus {
@@ -161,9 +160,7 @@ std::string segment_name(uint64_t number) { return fmt::format("{:016x}.seg", nu
 
 uint64_t parse_segment_name(const std::string& name) {
     if (name.size() != 20 || name.substr(16) != ".seg") return 0;
-    uint64_t number = 0;
-    const auto [end, error] = std::from_chars(name.data(), name.data() + 16, number, 16);
-    return error == std::errc() && end == name.data() + 16 ? number : 0;
+    return parse_number(name.substr(0, 16), 16).value_or(0);
 }
 
 }  // namespace lumeofs::consensus

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "common/base/text.h"
+#include "common/base/words.h"
 #include "s3/protocol/encoding.h"
 #include "s3/protocol/limits.h"
 #include "s3/protocol/xml.h"
@@ -76,7 +77,7 @@ Result<std::vector<store::PartInfo>> parse_part_list(std::string_view document) 
         return error(Code::malformed_xml, fmt::format("expected 1 to {} parts", store::kPartsMax));
     std::vector<store::PartInfo> parts;
     for (const XmlElement& element : list.children) {
-        const std::optional<uint64_t> number = parse_unsigned(trim(element.text_of("PartNumber")));
+        const std::optional<uint64_t> number = parse_number(trim(element.text_of("PartNumber")));
         if (element.name != "Part" || !number || !element.find("ETag"))
             return error(Code::malformed_xml, "each Part needs a PartNumber and an ETag");
         if (*number == 0 || *number > store::kPartsMax)
@@ -121,7 +122,7 @@ Status describe_completed(const Request& request,
         size += stored[i].size;
     }
     const std::string* claimed_size = find_field(request.headers, "x-amz-mp-object-size");
-    if (claimed_size && parse_unsigned(*claimed_size) != size)
+    if (claimed_size && parse_number(*claimed_size) != size)
         return error(Code::invalid_request, fmt::format("x-amz-mp-object-size should be {}", size));
     object->etag = fmt::format("{}-{}", to_hex(md5.finish()), stored.size());
     return settle_checksum(request, stored, &object->headers);

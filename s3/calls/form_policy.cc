@@ -9,6 +9,7 @@
 
 #include "common/admin/json.h"
 #include "common/base/text.h"
+#include "common/base/words.h"
 #include "s3/protocol/encoding.h"
 #include "s3/protocol/limits.h"
 #include "s3/protocol/tags.h"
@@ -69,7 +70,7 @@ private:
         if (words.size() == 3) {
             const std::string verb = lower_case(words[0].text()),
                               name = lower_case(words[1].text());
-            const auto least = parse_unsigned(name), most = parse_unsigned(words[2].text());
+            const auto least = parse_number(name), most = parse_number(words[2].text());
             if (verb == "content-length-range" && least && most) {
                 sizes_ = {std::max(sizes_.least, *least), std::min(sizes_.most, *most)};
                 return {};
@@ -146,8 +147,8 @@ Result<FormUpload> admit_form(const Request& post, const Form& form, int64_t now
     if (request.key.empty())
         return error(Code::invalid_argument, "the form needs a field named key before its file");
     LFS_ASSIGN(upload.sizes, PolicyCheck(fields).run(now_seconds));
-    upload.sizes.most = std::min(
-        upload.sizes.most, parse_unsigned(post.header("content-length")).value_or(UINT64_MAX));
+    upload.sizes.most = std::min(upload.sizes.most,
+                                 parse_number(post.header("content-length")).value_or(UINT64_MAX));
     request.path.append(post.path.ends_with('/') ? "" : "/").append(request.key);
     for (const auto& [name, value] : fields) {
         if (name != "key" && !is_form_signature_field(name) && !name.starts_with("x-ignore-"))

@@ -6,6 +6,7 @@
 #include "common/base/copy_bytes.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
+#include "common/base/words.h"
 #include "s3/calls/failure.h"
 #include "s3/calls/routes.h"
 #include "s3/protocol/encoding.h"
@@ -111,7 +112,7 @@ Status read_into(store::ObjectReader& reader, ByteRange range, uint8_t* into) {
 
 Status add_object_parts(const Request& request, const store::ObjectInfo& object, XmlWriter& xml) {
     const auto number = [&request](const char* header, uint64_t if_absent) {
-        return request.has_header(header) ? parse_unsigned(request.header(header))
+        return request.has_header(header) ? parse_number(request.header(header))
                                           : std::optional(if_absent);
     };
     const std::optional<uint64_t> after = number("x-amz-part-number-marker", 0);

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "common/base/text.h"
+#include "common/base/words.h"
 #include "s3/protocol/encoding.h"
 
 namespace lumeofs::s3 {
@@ -87,7 +88,7 @@ Status Body::set_size(const Request& request) {
         if (!chunks_ && !request.has_header("transfer-encoding")) return {};
         return error(Code::missing_content_length, "the header " + name + " is missing");
     }
-    const std::optional<uint64_t> size = parse_unsigned(request.header(name));
+    const std::optional<uint64_t> size = parse_number(request.header(name));
     if (!size) return error(Code::invalid_argument, name + " must be a number");
     size_ = *size;
     return {};

@@ -2,6 +2,7 @@
 #include "s3/protocol/chunked.h"
 
 #include "common/base/text.h"
+#include "common/base/words.h"
 #include "s3/protocol/encoding.h"
 #include "s3/protocol/limits.h"
 
@@ -50,7 +51,7 @@ Status ChunkedDecoder::read_line(std::string_view line) {
         return line.empty() ? verify_chunk() : bad_framing("a chunk is longer than its size");
     }
     const auto [digits, extension] = cut(line, ';');
-    const std::optional<uint64_t> size = parse_unsigned(digits, 16);
+    const std::optional<uint64_t> size = parse_number(digits, 16);
     if (!size) return bad_framing("a chunk size is not hexadecimal");
     const auto [name, value] = cut(extension, '=');
     chunk_signature_ = name == "chunk-signature" ? value : "";

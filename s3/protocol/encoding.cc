@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 
 #include "common/base/absl_view.h"
 
@@ -66,14 +65,6 @@ std::optional<std::string> from_base64(std::string_view text) {
     if (!absl::Base64Unescape(to_absl(text), &bytes) || to_base64(bytes) != text)
         return std::nullopt;
     return bytes;
-}
-
-std::optional<uint64_t> parse_unsigned(std::string_view digits, int base) {
-    uint64_t value = 0;
-    const char* end = digits.data() + digits.size();
-    const std::from_chars_result result = std::from_chars(digits.data(), end, value, base);
-    if (result.ec != std::errc() || result.ptr != end) return std::nullopt;
-    return value;
 }
 
 std::string iso_time(int64_t seconds) { return format_utc("%Y-%m-%dT%H:%M:%S.000Z", seconds); }

@@ -20,7 +20,6 @@ std::string to_hex(std::string_view bytes);
 std::optional<std::string> from_hex(std::string_view text);
 std::string to_base64(std::string_view bytes);
 std::optional<std::string> from_base64(std::string_view text);
-std::optional<uint64_t> parse_unsigned(std::string_view digits, int base = 10);
 
 std::string iso_time(int64_t seconds);                         // 2013-05-24T00:00:00.000Z
 std::optional<int64_t> parse_amz_time(std::string_view text);  // 20130524T000000Z

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <string>
 
+#include "common/base/words.h"
 #include "s3/protocol/encoding.h"
 
 namespace lumeofs::s3 {
@@ -16,7 +17,7 @@ struct Bounds {
 Bounds parse_bounds(std::string_view text) {
     const auto [unit, range] = cut(text, '=');
     const auto [first, last] = cut(range, '-');
-    const Bounds bounds{parse_unsigned(first), parse_unsigned(last)};
+    const Bounds bounds{parse_number(first), parse_number(last)};
     const bool is_valid = unit == "bytes" && first != range && (bounds.first || first.empty()) &&
                           (bounds.last || last.empty()) &&
                           bounds.first.value_or(0) <= bounds.last.value_or(UINT64_MAX);

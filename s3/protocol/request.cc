@@ -7,6 +7,7 @@
 #include <cctype>
 
 #include "common/base/text.h"
+#include "common/base/words.h"
 #include "s3/protocol/encoding.h"
 #include "s3/protocol/limits.h"
 
@@ -100,7 +101,7 @@ bool is_header_value(std::string_view value) {
 
 Result<uint32_t> Request::number(std::string_view parameter_name, uint32_t if_absent) const {
     if (!has_parameter(parameter_name)) return if_absent;
-    const std::optional<uint64_t> value = parse_unsigned(parameter(parameter_name));
+    const std::optional<uint64_t> value = parse_number(parameter(parameter_name));
     if (value && *value <= INT32_MAX) return static_cast<uint32_t>(*value);
     return error(Code::invalid_argument,
                  fmt::format("{} must be a number from 0 to {}", parameter_name, INT32_MAX));

@@ -7,6 +7,7 @@
 #include <map>
 
 #include "common/base/text.h"
+#include "common/base/words.h"
 #include "s3/protocol/checksum.h"
 #include "s3/protocol/encoding.h"
 #include "s3/protocol/limits.h"
@@ -114,7 +115,7 @@ Result<Signature> signature_in_query(const Request& request, int64_t now) {
     const std::string time = request.parameter("X-Amz-Date");
     const std::optional<int64_t> signed_at = parse_amz_time(time);
     if (!signed_at) return error(kMalformed, "X-Amz-Date is missing or invalid");
-    const std::optional<uint64_t> lifetime = parse_unsigned(request.parameter("X-Amz-Expires"));
+    const std::optional<uint64_t> lifetime = parse_number(request.parameter("X-Amz-Expires"));
     if (!lifetime || *lifetime > kPresignedSecondsMax)
         return error(Code::access_denied, "X-Amz-Expires must be a number of seconds up to 7 days");
     if (*signed_at - now > kClockSkewSecondsMax)
@@ -179,7 +180,7 @@ Result<Signature> version_2_in_query(const Request& request, int64_t now) {
     signature.payload = request.header(kPayloadHeader);
     if (signature.payload.empty()) signature.payload = request.parameter(kPayloadHeader);
     if (signature.payload.empty()) signature.payload = kUnsignedPayload;
-    const std::optional<uint64_t> expires = parse_unsigned(signature.time);
+    const std::optional<uint64_t> expires = parse_number(signature.time);
     if (!expires || signature.value.empty())
         return error(Code::access_denied, "the URL needs a Signature, and Expires in seconds");
     if (*expires <= static_cast<uint64_t>(now))

@@ -5,13 +5,13 @@
 
 #include <algorithm>
 #include <bit>
-#include <charconv>
 #include <numeric>
 #include <utility>
 
 #include "chunkd/store/files/index_format.h"
 #include "common/base/assert.h"
 #include "common/base/planted_bug.h"
+#include "common/base/words.h"
 
 namespace lumeofs::store {
 namespace {
@@ -46,11 +46,8 @@ Status Home::open() {
     LFS_ASSIGN(auto names, fs_.list(options_.dir + "/home"));
     size_t count = 0;
     for (const std::string& name : names) {
-        size_t index = 0;
-        const char* end = name.data() + name.size();
-        if (std::from_chars(name.data(), end, index).ptr == end && index < files_max_) {
-            count = std::max(count, index + 1);
-        }
+        const uint64_t index = parse_number(name).value_or(UINT64_MAX);
+        if (index < files_max_) count = std::max<size_t>(count, index + 1);
     }
     for (size_t index = 0; index < count; ++index) {
         FileState state;

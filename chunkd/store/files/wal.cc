@@ -4,11 +4,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 
 #include "chunkd/store/files/geometry.h"
 #include "common/base/assert.h"
 #include "common/base/checksum.h"
+#include "common/base/words.h"
 
 namespace lumeofs::store {
 namespace {
@@ -51,10 +51,8 @@ Status Wal::open() {
     LFS_ASSIGN(auto names, fs_.list(dir_));
     size_t count = 0;
     for (const std::string& name : names) {
-        size_t slot = 0;
-        const char* end = name.data() + name.size();
-        if (std::from_chars(name.data(), end, slot).ptr != end || slot >= kSegmentsMax) continue;
-        count = std::max(count, slot + 1);
+        const uint64_t slot = parse_number(name).value_or(UINT64_MAX);
+        if (slot < kSegmentsMax) count = std::max<size_t>(count, slot + 1);
     }
     for (size_t slot = 0; slot < count; ++slot) {
         Slot opened;
