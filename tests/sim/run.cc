@@ -131,8 +131,7 @@ private:
 
     bool good() const { return cluster_.violation().empty(); }
 
-    void step() {
-        cluster_.world.run_until(cluster_.world.now() + kStep);
+    void check() {
         check_format();
         checkers_.tick();
         class_watch_.tick();
@@ -143,6 +142,11 @@ private:
         if (shared_.maintainer) maintainer_.tick();
         if (changes_) changes_->tick();
         lease_watch_.tick(namers_.directories());
+    }
+
+    void step() {
+        cluster_.world.run_until(cluster_.world.now() + kStep);
+        cluster_.inspect([this] { check(); });
         if (++steps_ % kStepsOfOperator == 0) trouble_.operate();
         for (size_t client = 0; client < cluster_.clients(); ++client) {
             const bool started = cluster_.client(client).started;

@@ -181,6 +181,13 @@ void Cluster::fail(const std::string& what) {
     if (violation_.empty()) violation_ = what;
 }
 
+void Cluster::inspect(const Task& checks) {
+    const std::string before = violation_;
+    const uint64_t ended = daemons_ended_;
+    checks();
+    if (daemons_ended_ != ended) violation_ = before;
+}
+
 size_t Cluster::living_chunkds() const {
     size_t count = 0;
     for (size_t i = 0; i < shape_.chunkds; ++i)
@@ -330,6 +337,7 @@ void Cluster::ended_itself(Process& process, const Status& why) {
     if ((process.excuses & counting) != 0 && !why.text().empty()) {
         LFS_LOG(info, "{} ended itself: {}", process.name, why.to_string());
         process.up = false;
+        ++daemons_ended_;
         process.refusal.text = why.to_string();
         world.at(world.now(), [this, raw = &process] {
             if (raw->loop != nullptr && !raw->up && ended_) ended_(*raw);

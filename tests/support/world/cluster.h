@@ -151,6 +151,8 @@ public:
     bool removals_must_be_known = false;
     bool copies_must_stay = false;  // nothing fails, and copies only move
     bool codes = false;             // a policy ec:K+M is set
+    // For checks that read a daemon's state. They do not count if their read meets a disk fault.
+    void inspect(const Task& checks);
     void fail(const std::string& what);
     const std::string& violation() const { return violation_; }
     uint64_t crashes() const { return crashes_; }
@@ -176,6 +178,7 @@ private:
     std::function<void(Process&)> power_lost_;
     std::function<void(Process&)> ended_;
     std::string violation_;
+    uint64_t daemons_ended_ = 0;
     uint64_t crashes_ = 0;
 };
 
