@@ -40,7 +40,7 @@ enum HandleField : size_t {
     kIsLost,
     kOpenerGroup
 };
-enum LockField : size_t { kLockInode, kLockHandle, kIsFlock };
+enum LockField : size_t { kLockInode, kLockHandle, kIsFlock, kIsLockLost };
 // kLossState has the error, the flags and the kind, in fields of 16 bits from the lowest.
 enum LossField : size_t { kLossInode, kLossHandle, kLossGroup, kLossUser, kLossState, kLossNumber };
 enum PagesField : size_t { kPagedInode, kPagedVersion };
@@ -166,6 +166,7 @@ CrashLedger::CrashLedger(Loop& loop, Vfs& vfs, Grow grow, Nanos alive_at)
     }
     for (const InodeId ino : mount_.locks.in_use()) locks_changed(ino);
     for (const auto& [ino, lock] : mount_.lost_locks.all()) locks_changed(ino);
+    mount_.lost_locks.on_added = lifetime_.guard([this](InodeId ino) { locks_changed(ino); });
     mount_.losses().watch(lifetime_.guard(
         [this](const LossKey& key, const LossEntry* entry) { note_loss(key, entry); }));
     note_metads();
@@ -178,7 +179,7 @@ CrashLedger::CrashLedger(Loop& loop, Vfs& vfs, Grow grow, Nanos alive_at)
     });
 }
 
-Result<wire::SavedClientT> CrashLedger::read(std::span<const Record> records) {
+Result<wire::SavedClientT> CrashLedger::read(std::span<const Record> records, bool has_journal) {
     if (records.empty() || records[0].kind != Kind::header ||
         (records[0].values[kRefusals] & kIsFull) != 0)
         return Status(Errc::corrupt, "the crashed client's record of open files is incomplete");
@@ -194,13 +195,14 @@ Result<wire::SavedClientT> CrashLedger::read(std::span<const Record> records) {
     for (const Record& record : records) {
         if (record.kind == Kind::handle) read_handle(record, &state);
         if (record.kind == Kind::view) read_view(record, &state);
-        if (record.kind == Kind::lock) read_lock(record, &state);
+        if (record.kind == Kind::lock && (!has_journal || record.values[kIsLockLost] != 0))
+            read_lock(record, &state);
         if (record.kind == Kind::metad)
             state.metads.emplace_back(reinterpret_cast<const char*>(record.values.data()));
         if (record.kind == Kind::loss) read_loss(record, state.losses.get());
     }
     read_page_versions(records, &state);
-    fail_handles(&state);
+    if (!has_journal) fail_handles(&state);
     return state;
 }
 
@@ -347,16 +349,17 @@ void CrashLedger::closed(HandleId id) {
 }
 
 void CrashLedger::locks_changed(InodeId ino) {
-    std::map<std::tuple<HandleId, int32_t, bool>, Slot> now;
-    for (const auto& [holder, count] : mount_.locks.held(ino).holders()) now[holder];
+    std::map<Holder, Slot> now;
+    for (const auto& [holder, count] : mount_.locks.held(ino).holders())
+        now[std::tuple_cat(holder, std::tuple(false))];
     for (const auto& [of, lock] : mount_.lost_locks.all()) {
-        if (of == ino) now[{lock.handle, lock.pid, lock.flock}];
+        if (of == ino) now[{lock.handle, lock.pid, lock.flock, true}];
     }
     auto before = locks_.extract(ino);
     for (auto& [holder, slot] : now) {
-        const auto [handle, pid, flock] = holder;
+        const auto [handle, pid, flock, is_lost] = holder;
         const auto kept = before ? before.mapped().extract(holder) : decltype(now)::node_type();
-        slot = kept ? kept.mapped() : add({Kind::lock, pid, {ino.value, handle, flock}});
+        slot = kept ? kept.mapped() : add({Kind::lock, pid, {ino.value, handle, flock, is_lost}});
     }
     if (before) {
         for (const auto& [holder, slot] : before.mapped()) remove(slot);
@@ -379,11 +382,12 @@ void CrashLedger::note_pages(InodeId ino) {
         if (const auto gone = pages_.extract(ino)) remove(gone.mapped());
         return;
     }
-    if (!inode->held) return;
-    const uint64_t version = inode->held->attr.data_version;
+    const std::optional<uint64_t> version =
+        inode->held ? inode->held->attr.data_version : inode->pages.unleased_version();
+    if (!version) return;
     Slot& slot = pages_[ino];
-    if (slot == 0) slot = add({Kind::pages, 0, {ino.value, version}});
-    if (slot != 0) records_[slot].values[kPagedVersion] = version;
+    if (slot == 0) slot = add({Kind::pages, 0, {ino.value, *version}});
+    if (slot != 0) records_[slot].values[kPagedVersion] = *version;
 }
 
 // --- losses

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // CrashLedger: what a new client must know after this one has crashed (U3), in memory that outlives
-// the process: open handles, lock holders, and the records of Losses. It has no file data.
+// the process: open handles, lock holders, and the records of Losses. The changes themselves are
+// in the journal (journal/journal.h), without which they are lost.
 //
 // Each fact is recorded before the request is answered, and removed once it has ceased to hold. So
 // a crash can report the loss of a change whose commit was under way, but never hide one. A record
@@ -29,7 +30,8 @@ class CrashLedger {
 public:
     // Raise it when a record changes, or the layout of the file (fuse/guard/ledger_file.h).
     // A reader skips kinds that it does not know.
-    static constexpr uint32_t kVersion = 3;
+    static constexpr uint32_t kVersion = 4;
+    static constexpr uint32_t kOldestVersion = 3;  // it has no journal
     enum class Kind : uint32_t {
         free,
         header,
@@ -55,7 +57,9 @@ public:
     // Records the client as it is. Requires: it has started, and the first `grow` succeeds.
     // `alive_at` is that of the crashed client that it continues, if any.
     CrashLedger(Loop& loop, Vfs& vfs, Grow grow, Nanos alive_at = 0);
-    static Result<wire::SavedClientT> read(std::span<const Record> records);
+    // `has_journal`: that keeps the locks and the changes, so their handles do not fail.
+    static Result<wire::SavedClientT> read(std::span<const Record> records,
+                                           bool has_journal = false);
     // The parts of the state that concern the kernel: generations and replays.
     static void read_generations(std::span<const Record> records, wire::SavedMountT* state);
     // For the guard, while the client runs. Up to this time of its loop, the kernel's pages are
@@ -79,7 +83,8 @@ public:
 
 private:
     using Slot = size_t;
-    Slot add(const Record& record);  // 0: there is no room
+    using Holder = std::tuple<HandleId, int32_t, bool, bool>;  // pid, is_flock, is_lost
+    Slot add(const Record& record);                            // 0: there is no room
     void remove(Slot slot);
     Slot add_view(InodeId number);
     void note_loss(const LossKey& key, const LossEntry* entry);
@@ -94,7 +99,7 @@ private:
     std::vector<Slot> free_;
     std::unordered_map<HandleId, std::pair<Slot, Slot>> handles_;  // and its view
     std::map<LossKey, Slot> losses_;
-    std::map<InodeId, std::map<std::tuple<HandleId, int32_t, bool>, Slot>> locks_;
+    std::map<InodeId, std::map<Holder, Slot>> locks_;
     std::unordered_map<InodeId, Slot> views_;
     std::unordered_map<InodeId, Slot> generations_;
     std::map<InodeId, Slot> pages_;

@@ -145,6 +145,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
 
 void Mount::advance(const InodePtr& file) {
     const InodePtr inode = file;  // a step may destroy the owner of the reference
+    meta_.recorder().file_changed(inode);
     bool needs_sweep = flusher_.step(inode);
     while (leases_.step(inode)) needs_sweep = flusher_.step(inode);
     pages.step(inode, needs_sweep);
@@ -208,18 +209,21 @@ MetaEvents Mount::meta_events() {
     };
     on.on_group = [this](uint32_t group) { way_.set_group(group); };
     on.on_node = [this](const wire::NodeAddressT& node) { chunks_.learn_node(node); };
-    on.wait_for_log = [this](InodeId ino, StatusDone then) {
-        NameLog& log = known_names_.log();
-        const uint64_t position = ino ? log.position_of(ino) : log.empty() ? 0 : log.end();
-        if (position == 0) return false;
-        log.when_answered(position, std::move(then));
-        log.hurry(position);
-        return true;
-    };
+    on.wait_for_log = std::bind_front(&Mount::wait_for_log, this);
     on.on_quota = [this](const auto& reply) { quotas_.learn(reply), loans_.learn(reply); };
     on.wait_for_quota = [this](const Task& then) { return quotas_.wait_for_freed_space(then); };
     on.lay_log_over = [this](wire::AttrT* attr) { known_names_.log().lay_over(attr); };
     return on;
+}
+
+bool Mount::wait_for_log(InodeId ino, StatusDone then) {
+    if (meta_.recorder().wait_for_replay(then)) return true;
+    NameLog& log = known_names_.log();
+    const uint64_t position = ino ? log.position_of(ino) : log.empty() ? 0 : log.end();
+    if (position == 0) return false;
+    log.when_answered(position, std::move(then));
+    log.hurry(position);
+    return true;
 }
 
 // All that is known may rest on these changes.
@@ -330,7 +334,11 @@ void Mount::flush_all(const Task& done) { flusher_.flush_each(Inodes::Table(inod
 
 void Mount::on_recall(const wire::RecallT& recall) {
     using Kind = wire::RecallKind;
-    if (recall.of_loan) return loans_.on_recall(InodeId{recall.ino});
+    if (recall.of_loan) {
+        // The log of a crashed client may need the loan.
+        const auto obey = [this, id = InodeId{recall.ino}](const Status&) { loans_.on_recall(id); };
+        return meta_.recorder().wait_for_replay(obey) ? void() : obey({});
+    }
     if (recall.of_directory && planted_bug("client.directory_recall_unheard")) return;
     if (recall.of_directory) return directories_.on_recall(recall);
     if (recall.kind == Kind::locks || recall.kind == Kind::break_locks)

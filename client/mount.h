@@ -59,10 +59,13 @@ public:
 private:
     friend class CrashLedger;
     friend class Drain;
+    friend class Journal;
+    friend class Replay;
     friend class StateTransfer;
 
     void connect();
     MetaEvents meta_events();
+    bool wait_for_log(InodeId ino, StatusDone then);
     void on_recall(const wire::RecallT& recall);
     void on_log_lost(const std::deque<NameLog::Entry>& entries, Errc why);
     void on_change_failed(const NameLog::Entry& entry);

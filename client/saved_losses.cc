@@ -52,7 +52,8 @@ void restore_losses(const wire::SavedClientT& state, Losses* losses) {
         losses->restore({kind, InodeId{one->ino}, one->handle, one->thread, {one->group, one->uid}},
                         {one->flags, static_cast<Errc>(one->errc), one->number});
     }
-    if (!state.session) losses->lose_all();  // the client has crashed
+    // The client has crashed, and has left no journal.
+    if (!state.session) losses->inherit_exposures([](LossKind, InodeId) { return std::nullopt; });
 }
 
 }  // namespace lumeofs::client

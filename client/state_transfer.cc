@@ -8,6 +8,7 @@
 #include "client/inode/admission.h"
 #include "client/mount.h"
 #include "client/rpc/convert.h"
+#include "client/saved_locks.h"
 #include "client/saved_losses.h"
 #include "common/base/log.h"
 
@@ -18,28 +19,7 @@ namespace {
 constexpr uint64_t kNumbersSkipped = uint64_t{1} << 24;
 
 void save_lock(InodeId ino, const Lock& lock, bool lost, wire::SavedClientT* state) {
-    wire::SavedLockT& saved = wire::append(state->locks);
-    saved.ino = ino.value;
-    saved.handle = lock.handle;
-    saved.owner = lock.owner;
-    saved.from = lock.from;
-    saved.to = lock.to;
-    saved.since_ns = lock.since_ns;
-    saved.pid = lock.pid;
-    saved.type = static_cast<uint8_t>(lock.type);
-    saved.flock = lock.flock;
-    saved.lost = lost;
-}
-
-Lock restored_lock(const wire::SavedLockT& saved) {
-    return {.owner = saved.owner,
-            .type = static_cast<LockType>(saved.type),
-            .from = saved.from,
-            .to = saved.to,
-            .flock = saved.flock,
-            .pid = saved.pid,
-            .since_ns = saved.since_ns,
-            .handle = saved.handle};
+    (wire::append(state->locks) = saved_lock(ino, lock)).lost = lost;
 }
 
 HandlePtr restored_handle(const wire::SavedHandleT& saved) {
@@ -144,6 +124,7 @@ void StateTransfer::resume(const wire::SavedClientT& state) {
             reopen(inode, state.alive_at_ns);
         } else {
             inode->opens.session_inherited();
+            if (state.session->has_crashed) continue_after_crash(inode);
             if (inode->lease.has_yielded()) mount_.advance(inode);
         }
     }
@@ -195,7 +176,7 @@ void StateTransfer::restore_handles(const wire::SavedClientT& state) {
         // Its program may have synced it (A7).
         if (file->writer) mount_.acks_.synced().add(file->ino);
     }
-    if (session_ != 0) return;
+    if (session_ != 0 && !state.session->has_crashed) return;
     for (const auto& [ino, inode] : lost) {
         LFS_LOG(error, "inode {} may have lost data or a lock: its handles fail", ino.to_string());
         mount_.pages.drop_inherited(inode);
@@ -205,16 +186,31 @@ void StateTransfer::restore_handles(const wire::SavedClientT& state) {
 // The leader does not know of these opens, so both kinds of successor repeat them.
 void StateTransfer::restore_view_file(const HandlePtr& file) {
     file->inode = mount_.inodes_.unlisted(file->ino);
-    file->inode->lease.file_lost();
+    file->awaiting_reopen.emplace();
     ++*views_reopening_;
     const auto opened =
         [&inodes = mount_.inodes_, file, left = views_reopening_](const Result<Opened>& again) {
             --*left;
-            if (!again) return;
-            file->inode = inodes.handle(again->handle)->inode;
-            inodes.close_handle(again->handle);
+            if (again) {
+                file->inode = inodes.handle(again->handle)->inode;
+                inodes.close_handle(again->handle);
+            } else {
+                file->inode->lease.file_lost();
+            }
+            const auto reads = std::exchange(file->awaiting_reopen, std::nullopt);
+            for (const Task& read : *reads) read();
         };
     mount_.view_files.open({}, file->ino, 0, opened);
+}
+
+// Without a write lease in the journal, a dirty page counts only if the file still has the data
+// version that the ledger has for its pages.
+void StateTransfer::continue_after_crash(const InodePtr& inode) {
+    if (inode->last_attr.mode != 0) inode->pages.served_unleased(inode->last_attr.data_version);
+    mount_.pages.drop_inherited(inode);
+    mount_.known_names_.getattr({}, inode->ino, [inode](const MetaAnswer& answer) {
+        if (answer.reply.attr && !inode->held) inode->last_attr = to_attr(*answer.reply.attr);
+    });
 }
 
 // The kernel may have dirty pages, which would overwrite what others have written since. So the

@@ -6,8 +6,8 @@
 //       fails with EIO.
 //
 // After a live upgrade the successor attaches the same session, as a client does after a change of
-// leader. After a crash the state comes from a CrashLedger, and the files are opened again in a new
-// session, because writes of the old one may still be on their way. single-thread: the loop.
+// leader. After a crash the state comes from a CrashLedger, and the session from the journal.
+// Without one, the files are opened again in a new session. single-thread: the loop.
 #pragma once
 
 #include <memory>
@@ -40,6 +40,7 @@ private:
     void restore_locks(const wire::SavedClientT& state);
     void restore_handles(const wire::SavedClientT& state);
     void restore_view_file(const HandlePtr& file);
+    void continue_after_crash(const InodePtr& inode);
     void reopen(const InodePtr& inode, Nanos alive_at);
 
     Mount& mount_;

@@ -417,7 +417,7 @@ void Vfs::flush(Caller caller, HandleId handle, StatusDone done) {
     if (!file->writer) return done(Status());  // nothing was written through it
     done = mount_->tracker.track_status(caller, "flush", file->ino, std::move(done));
     has_begun(caller.fate);  // the descriptor is closed, whatever the answer
-    mount_->writer.close(file, std::move(done));
+    mount_->writer.close(caller, file, std::move(done));
 }
 
 void Vfs::fsync(Caller caller, HandleId handle, bool datasync, StatusDone done) {
@@ -446,6 +446,7 @@ void Vfs::fallocate(Caller caller,
                     StatusDone done) {
     const HandlePtr file = mount_->handle(handle);
     if (!file || file->is_dir() || !file->writer) return done(Status(Errc::badf));
+    caller.request = 0;  // it can simply run again
     done = mount_->tracker.track_status(caller, "fallocate", file->ino, std::move(done));
     mount_->lost_locks.after_late_close(caller.pid, [=, this] {
         mount_->space.fallocate(caller, file, mode, {offset, length}, done);
@@ -455,12 +456,9 @@ void Vfs::fallocate(Caller caller,
 void Vfs::lseek(Caller caller, HandleId handle, uint64_t offset, Seek what, Done<uint64_t> done) {
     const HandlePtr file = mount_->handle(handle);
     if (!file || file->is_dir()) return done(Errc::badf);
-    mount_->holes.lseek(
-        caller,
-        file,
-        offset,
-        what,
-        mount_->tracker.track<uint64_t>(caller, "lseek", file->ino, std::move(done)));
+    done = mount_->tracker.track<uint64_t>(caller, "lseek", file->ino, std::move(done));
+    const Task seek = [=, this] { mount_->holes.lseek(caller, file, offset, what, done); };
+    file->awaiting_reopen ? file->awaiting_reopen->push_back(seek) : seek();
 }
 
 void Vfs::copy_file_range(Caller caller,
@@ -477,6 +475,7 @@ void Vfs::copy_file_range(Caller caller,
                          to_offset < from_offset + length;
     if (overlap) return done(Errc::inval);
     done = mount_->tracker.track<uint64_t>(caller, "copy_file_range", target->ino, std::move(done));
+    caller.request = 0;  // it can simply run again
     CopyJob job{source, from_offset, target, to_offset, length};
     const auto copy = [=, this] { mount_->copier.copy(caller, job, done); };
     mount_->lost_locks.after_late_close(caller.pid, copy);

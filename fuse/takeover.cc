@@ -37,18 +37,21 @@ Status take_over(RealLoop& loop, Session& session, GuardLink& guard, GuardPacket
                has_crashed ? session.recover(std::move(start.fds[kStateSlot]))
                            : state_of_predecessor(guard));
     if (has_crashed) {
-        const bool has_lost = client::has_exposures(*state.client);
+        const bool has_lost = !session.replays_journal() && client::has_exposures(*state.client);
         LFS_LOG(error,
                 "the client of {} {}, and is restarted{}",
                 start.message.mount_point,
                 start.message.text,
                 has_lost ? "; changes that were not synced may be lost" : "");
     }
+    session.start_journal();
     client::StateTransfer transfer(session.vfs());
     loop.run_and_wait([&] {
         session.restore(state);
         transfer.resume(*state.client);
+        session.restore_journal();
     });
+    if (session.replays_journal()) return {};  // it attaches once the guard has its journal
     // The guard bounds the wait of an upgrade.
     std::optional<Status> outcome;
     for (const Nanos until = loop.now() + kClusterAwaited; !outcome; poll(nullptr, 0, 1)) {

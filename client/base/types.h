@@ -55,6 +55,8 @@ inline void has_begun(const FatePtr& fate) {
 
 // Names a running operation so that it can be interrupted. Chosen by Vfs::new_op(); 0 = cannot be.
 using OpId = uint64_t;
+// Names a program's request that must not run twice, also for a successor process. 0: none.
+using RequestId = uint64_t;
 // A file or directory that is open; never 0, never used again.
 using HandleId = uint64_t;
 
@@ -93,6 +95,9 @@ struct Caller {
     bool keeps_setgid = false;            // the kernel's verdict on a new ACL
     bool has_exact_ids = true;            // with `idmap`, the kernel sends them only for creations
     Author author = {};
+    RequestId request = 0;
+    // It serves other hosts, whose protocol takes a close or a directory operation as durable.
+    bool is_kernel_thread = false;
 
     bool waits() const { return is_waited_for(fate); }
 

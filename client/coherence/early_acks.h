@@ -9,7 +9,9 @@
 //   A7  A file that this mount has synced is removed, renamed or replaced only by a commit.
 //   A8  Attributes that the commit of a new file's data would undo go with that commit, or behind
 //       it in the log. They never become durable before it, since an mtime ends the mark of A2.
+//   A10 An attribute change of a private tree's top directory commits after all closed files.
 //
+// Nothing of a kernel thread returns from memory, except writes.
 // With `sole_writer`, a close after pure appends returns from memory too.
 // single-thread: the loop.
 #pragma once
@@ -41,6 +43,9 @@ public:
     // Calls `then` when the present entries of the name log are committed or dropped.
     void after_log(const Task& then);
 
+    void inherit_closed(const InodePtr& inode) {
+        closed_.push_back({inode, inode->last_change(), loop_.now()});
+    }
     bool has_closed_data() const;  // that is not committed
     void forget_committed();
     SyncedFiles& synced() { return synced_; }

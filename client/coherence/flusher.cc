@@ -41,7 +41,7 @@ Flusher::Flusher(OwnLoop& loop,
 
 void Flusher::flush(const InodePtr& inode, bool data_only, StatusDone done) {
     if (!admit(*inode, done)) return;
-    skip_empty_commit(*inode);
+    skip_empty_commit(inode);
     if (!inode->dirty() && !inode->lease.releasing()) return done(ok_status());
     inode->unwritten.flush_requested(data_only, std::move(done));
     advance_(inode);
@@ -57,12 +57,12 @@ void Flusher::flush_each(const Inodes::Table& files, const Task& done) {
     flushed(Status());
 }
 
-void Flusher::skip_empty_commit(Inode& inode) {
-    Unwritten& changes = inode.unwritten;
-    if (!changes.has_only_mark() || inode.busy() || !names_.log().cancel_pending_mark(inode.ino))
+void Flusher::skip_empty_commit(const InodePtr& inode) {
+    Unwritten& changes = inode->unwritten;
+    if (!changes.has_only_mark() || inode->busy() || !names_.log().cancel_pending_mark(inode->ino))
         return;
     changes.cancel_mark();
-    inodes_.losses().data_settled(inode.ino, inode.last_change());
+    settle(inode, inode->last_change());
 }
 
 bool Flusher::is_short_of_space() const {
@@ -343,6 +343,7 @@ void Flusher::send_inline(const InodePtr& inode, uint64_t covered) {
 }
 
 MetaDone Flusher::committed(const InodePtr& inode, Commit commit) {
+    meta_.recorder().commit_began(inode, commit.partial ? 0 : commit.covered);
     return [this, inode, commit = std::move(commit)](const MetaAnswer& answer) {
         inode->unwritten.commit_answered();
         if (inode->is_lost()) return;
@@ -403,8 +404,7 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
     changes.commit_ended(ok ? held.tail_start() : kFileSizeLimit, commit.sent_at);
     if (refused) inode->lease.commit_refused();
     if (released) end_lease(inode, ok);
-    account(inode);
-    finish_jobs(inode, changes.committed());
+    settle_committed(inode);
 }
 
 // The last commit under the lease has been answered.
@@ -436,8 +436,20 @@ void Flusher::commit_again(const InodePtr& inode, const Commit& commit, const Me
     inode->wake_readers();
 }
 
+void Flusher::settle(const InodePtr& inode, uint64_t change) {
+    inodes_.losses().data_settled(inode->ino, change);
+    meta_.recorder().data_settled(inode, change);
+}
+
+void Flusher::settle_committed(const InodePtr& inode) {
+    account(inode);
+    finish_jobs(inode, inode->unwritten.committed());
+}
+
 void Flusher::finish_jobs(const InodePtr& inode, uint64_t done) {
-    inodes_.losses().data_settled(inode->ino, done);
+    const bool was_full = meta_.recorder().is_full();
+    settle(inode, done);
+    if (was_full) loop_.post([this] { wake_room_waiters(); });
     const Status status = inode->is_lost() ? file_lost_error() : ok_status();
     for (const FlushJob& job : inode->unwritten.take_jobs(status.is_ok() ? done : UINT64_MAX))
         job.done(status);
@@ -511,6 +523,11 @@ void Flusher::account(const InodePtr& inode) {
     tail_bytes_ += growth.tail;
     if (inode->dirty()) changed_.insert(inode->ino);
     borrow_from(*inode->cache_budget);
+    meta_.recorder().file_changed(inode);
+    wake_room_waiters();
+}
+
+void Flusher::wake_room_waiters() {
     while (!room_waiters_.empty() && !full()) {
         Task task = std::move(room_waiters_.front());
         room_waiters_.pop_front();
@@ -539,9 +556,17 @@ void Flusher::wait_for_room(Task task) {
     room_waiters_.push_back(std::move(task));
     for (const InodePtr& inode : unwritten_files()) {
         const Unwritten& changes = inode->unwritten;
-        if ((!changes.buffer().empty() || !changes.tail().empty()) && !changes.is_all_awaited())
-            flush(inode, true, [](const Status&) {});
+        const bool takes_room =
+            !changes.buffer().empty() || !changes.tail().empty() || meta_.recorder().is_full();
+        if (takes_room && !changes.is_all_awaited()) flush(inode, true, [](const Status&) {});
     }
+}
+
+void Flusher::bound_journal(const InodePtr& inode) {
+    const uint64_t in_memory = inode->unwritten.buffer().bytes() + tail_bytes_;
+    if (meta_.recorder().written_bytes(*inode) > in_memory + dirty_limit_ / 2 &&
+        !inode->unwritten.is_awaited())
+        flush(inode, true, [](const Status&) {});
 }
 
 void Flusher::flush_late() {

@@ -53,7 +53,7 @@ public:
     // or stand in the name log.
     bool send_ahead(const InodePtr& inode);
     // A new file without changes needs no commit if its creation can still drop the mark.
-    void skip_empty_commit(Inode& inode);
+    void skip_empty_commit(const InodePtr& inode);
     bool is_short_of_space() const;
     bool has_failed_lately() const { return loop_.now() < failed_until_; }
     // The data has changed, without bytes of ours: its time goes with the next commit.
@@ -66,9 +66,13 @@ public:
     void suspend(Inode& inode, Reclaim reclaim);
     // Too much is dirty: who wants to change more waits for room first.
     bool full() const {
-        return dirty_bytes_ >= dirty_limit_ + borrowable_ || tail_bytes_ >= 2 * dirty_limit_;
+        return dirty_bytes_ >= dirty_limit_ + borrowable_ || tail_bytes_ >= 2 * dirty_limit_ ||
+               meta_.recorder().is_full();
     }
     void wait_for_room(Task task);
+    // After a write. The journal also keeps bytes that were overwritten here or at the chunkds.
+    void bound_journal(const InodePtr& inode);
+    void settle_committed(const InodePtr& inode);  // after a commit of a crashed client
     // Changes that wait for no program must not wait for ever, either.
     void flush_late();
 
@@ -108,7 +112,9 @@ private:
     void end_lease(const InodePtr& inode, bool is_returned);
     void commit_again(const InodePtr& inode, const Commit& commit, const MetaAnswer& answer);
     void take_back(const InodePtr& inode);
+    void settle(const InodePtr& inode, uint64_t change);
     void finish_jobs(const InodePtr& inode, uint64_t done);
+    void wake_room_waiters();
     std::vector<InodePtr> unwritten_files();
     void borrow_from(CacheBudget& cache);
     void record_error(Inode& inode, const Status& status);

@@ -13,6 +13,7 @@ inline void send_lease_return(MetaClient& meta, const InodePtr& inode, const Adv
     op.ino = inode->ino.value;
     op.yields = inode->lease.has_yielded();
     inode->lease.return_sent();
+    meta.recorder().file_changed(inode);
     meta.session_request(op, [inode, &advance](const MetaAnswer& answer) {
         inode->lease.return_answered();
         if (inode->lease.has_yielded() && !answer.reply.yields) inode->yield_failed();

@@ -476,8 +476,17 @@ bool Leases::append_again(const InodePtr& inode, const wire::MetaReplyT& grant) 
     changes.chunks.clear();
     inode->void_data();
     inode->adopt_grant(grant, !grant.sole_opener);
-    for (const WriteBuffer::Piece& piece : pieces)
-        inode->write(inode->held->size, piece.data, meta_.cluster_now());
+    {
+        Recorder& recorder = meta_.recorder();
+        const Recorder::Transaction all(recorder);
+        recorder.data_settled(inode, inode->last_change());
+        for (const WriteBuffer::Piece& piece : pieces) {
+            const uint64_t end = inode->held->size;
+            inode->write(end, piece.data, meta_.cluster_now());
+            recorder.data_written(inode,
+                                  {.offset = end, .data = piece.data.view(), .is_append = true});
+        }
+    }
     changes.retarget_jobs();
     inodes_.losses().data_renumbered(*inode);
     flusher_.account(inode);

@@ -20,18 +20,28 @@ bool fits(const LockSet& held, size_t asked, const Lock& lock) {
 
 }  // namespace
 
-void Locks::File::set(const Lock& lock) {
-    held.set(lock);
-    remember(lock);
+void Locks::set(InodeId ino, const Lock& lock) {
+    File& file = files_[ino];
+    file.held.set(lock);
+    file.remember(lock);
+    meta_.recorder().lock_changed(ino, lock);
 }
 
-std::vector<Lock> Locks::File::remove_if(const LockSet::Filter& goes) {
-    std::vector<Lock> gone = held.remove_if(goes);
+std::vector<Lock> Locks::remove_if(InodeId ino, const LockSet::Filter& goes) {
+    File& file = files_[ino];
+    std::vector<Lock> gone = file.held.remove_if(goes);
+    const Recorder::Transaction all(meta_.recorder());
     for (Lock one : gone) {
         one.type = LockType::none;
-        remember(one);
+        file.remember(one);
+        meta_.recorder().lock_changed(ino, one);
     }
     return gone;
+}
+
+void Locks::may_have_released(InodeId ino) {
+    released_[ino] = loop_.now();
+    if (!has_any(ino)) files_.erase(ino);
 }
 
 void Locks::File::remember(const Lock& change) {
@@ -61,7 +71,7 @@ void Locks::ask(const Caller& caller, InodeId ino, Lock lock, LockWish wish, Don
     if (lock.flock) {
         // As Linux: the shared lock goes first, or two who both want more would wait for ever.
         for (Lock one : file.held.touching(lock)) {
-            if (std::exchange(one.type, LockType::none) < lock.type) file.set(one);
+            if (std::exchange(one.type, LockType::none) < lock.type) set(ino, one);
         }
         if (waits(wish)) wish = LockWish::wait_blindly;
     } else if (const Lock* obstacle = file.held.find_obstacle(lock); obstacle && !waits(wish)) {
@@ -76,7 +86,7 @@ void Locks::unlock(InodeId ino, const Lock& range, const StatusDone& done) {
     const auto file = files_.find(ino);
     if (file == files_.end() || !file->second.held.weakens(range)) return done(Status());
     if (!fits(file->second.held, 0, range)) return done(Status(Errc::nolck));
-    file->second.set(range);
+    set(ino, range);
     released_[ino] = loop_.now();
     changed(ino, [done] { done(Status()); });
 }
@@ -93,7 +103,7 @@ void Locks::descriptor_closed(InodeId ino, HandleId handle, uint64_t owner, cons
     const Lock everything{.owner = owner};
     const bool gone = file.held.has_owner(everything);
     if (gone) {
-        file.set(everything);
+        set(ino, everything);
         released_[ino] = loop_.now();
     }
     const bool may_go = std::ranges::any_of(file.held.holders(), [handle](const auto& one) {
@@ -112,7 +122,7 @@ void Locks::handle_closed(InodeId ino, HandleId handle) {
                    ? !planted_bug("client.release_keeps_locks")
                    : one.handle == handle + 1 && planted_bug("client.release_drops_next_lock");
     };
-    if (file->second.remove_if(goes).empty()) return;
+    if (remove_if(ino, goes).empty()) return;
     released_[ino] = loop_.now();
     changed(ino);
 }
@@ -246,7 +256,7 @@ void Locks::settle(InodeId ino, uint64_t number, Errc verdict, const Lock& obsta
     if (!fine || test || !asked.caller.waits()) return loop_.post(answer);
     has_begun(asked.caller.fate);
     const bool less = file.held.weakens(asked.lock);
-    file.set(asked.lock);
+    set(ino, asked.lock);
     file.changed |= less;
     less ? when_told(file, answer) : loop_.post(answer);
 }
@@ -357,7 +367,8 @@ void Locks::time_out_waiters() {
 }
 
 void Locks::drop_held(InodeId ino) {
-    for (const Lock& one : files_[ino].remove_if([](const Lock&) { return true; })) {
+    const Recorder::Transaction with_fences(meta_.recorder());
+    for (const Lock& one : remove_if(ino, [](const Lock&) { return true; })) {
         if (!lost_.add(ino, one)) continue;
         LFS_LOG(error,
                 "{0} has lost its lock on inode {1} through `lumeofs client break` or an "

@@ -66,7 +66,8 @@ public:
     // --- for a successor process
     std::vector<InodeId> in_use() const;
     const LockSet& held(InodeId ino) const;
-    void restore(InodeId ino, const Lock& lock) { files_[ino].set(lock); }
+    void restore(InodeId ino, const Lock& lock) { set(ino, lock); }
+    void may_have_released(InodeId ino);  // a lock, in an outage before the crash
     uint64_t last_serial() const { return last_number_; }
     void skip_serials_to(uint64_t last) { last_number_ = last; }
 
@@ -90,11 +91,11 @@ private:
         std::vector<std::pair<uint64_t, Task>> told;  // wait for the answer to a later serial
         Nanos closing_until = 0;
 
-        void set(const Lock& lock);
-        std::vector<Lock> remove_if(const LockSet::Filter& goes);
         void remember(const Lock& change);
     };
 
+    void set(InodeId ino, const Lock& lock);
+    std::vector<Lock> remove_if(InodeId ino, const LockSet::Filter& goes);
     void take_lease(InodeId ino, uint64_t grant);
     void end_lease(File& file);
     void changed(InodeId ino, const Task& told = {});

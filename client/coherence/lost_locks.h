@@ -29,8 +29,11 @@ public:
         : loop_(loop), options_(options), inodes_(inodes) {}
 
     bool add(InodeId ino, const Lock& lock) {
-        return lost_.insert({lock.handle, lock.pid, ino, lock.flock}).second;
+        const bool is_new = lost_.insert({lock.handle, lock.pid, ino, lock.flock}).second;
+        if (on_added) on_added(ino);
+        return is_new;
     }
+    std::function<void(InodeId)> on_added;
     void closed(HandleId handle);
     // A program closes the locked file and goes on. Its next call may overtake the kernel's word of
     // the last close, and would be refused.

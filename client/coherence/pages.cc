@@ -350,6 +350,7 @@ void Pages::granted(const InodePtr& inode, Cover cover, const Status& status) {
         inode->pages.writes_refused(false);
         if (!inode->retained.is_current()) inode->retained.filled();
     }
+    meta_.recorder().file_changed(inode);
     serve_queued(inode->pages, status);
 }
 

@@ -158,7 +158,8 @@ struct Handle {
     bool cached = false;      // reads go through the kernel's pages
     Nanos closing_until = 0;  // a descriptor was closed; if it was the last, we hear of it by then
     ReadAhead read_ahead;
-    std::optional<Listing> listing;  // directories
+    std::optional<Listing> listing;                    // directories
+    std::optional<std::vector<Task>> awaiting_reopen;  // reads of a view's file, in a successor
 
     bool may_map() const { return (flags & OpenMode::kAccess) == 2; }  // and store
     bool executes() const { return (flags & OpenMode::kExecute) != 0; }

@@ -58,6 +58,10 @@ void Lease::commit_refused() {
     if (releasing()) phase_ = Phase::returning;
 }
 
+void Lease::inherited_commit_ended() {
+    if (phase_ != Phase::none) phase_ = is_revoked_ ? Phase::returning : Phase::held;
+}
+
 void Lease::return_sent() {
     is_revoked_ = false;
     yields_to_.reset();

@@ -99,6 +99,7 @@ public:
     void last_commit_began() { phase_ = Phase::releasing; }
     void commit_sent(uint64_t request) { commit_request_ = request; }
     void commit_refused();
+    void inherited_commit_ended();  // a replay has halted the file with last_commit_began()
     void return_sent();
     void return_answered() { --unanswered_returns_; }
     void close_sent() { ++returns_; }  // it returns the lease too
@@ -154,7 +155,6 @@ public:
     bool is_recalled() const { return is_revoked_ || !flush_recalls_.empty(); }
     bool will_yield() const { return yields_to_.has_value(); }
     bool yields_to(uint64_t recall) const { return yields_to_ == recall; }
-    bool is_yield_proposed() const { return is_yield_proposed_; }
     wire::LeaseMode yielded() const { return yielded_; }
     bool has_yielded() const { return yielded_ != wire::LeaseMode::none; }
     uint64_t returns() const { return returns_; }

@@ -138,6 +138,11 @@ void Losses::data_settled(InodeId ino, uint64_t change) {
     }
 }
 
+bool Losses::has_exposed_data(InodeId ino) const {
+    return !exposed_.of(LossKind::data, ino).empty() ||
+           !exposed_.of(LossKind::appends, ino).empty();
+}
+
 void Losses::data_renumbered(const Inode& inode) {
     for (const LossKind kind : {LossKind::data, LossKind::appends}) {
         for (const auto& [key, entry] : copy_of(exposed_.of(kind, inode.ino)))
@@ -194,9 +199,13 @@ void Losses::lose_names(Errc error) {
     });
 }
 
-void Losses::lose_all() {
+void Losses::inherit_exposures(const NumberOf& number_of) {
     std::set<InodeId> inodes;
     for (const auto& [key, entry] : LossTable::Records(exposed_.all())) {
+        if (const std::optional<uint64_t> number = number_of(key.kind, key.ino)) {
+            exposed_.put(key, {entry.flags, entry.error, *number});
+            continue;
+        }
         inodes.insert(key.ino);
         lose(key, entry.flags, Errc::io, 0);
         exposed_.erase(key);

@@ -67,6 +67,7 @@ public:
     // --- their end
     void names_committed(InodeId ino, uint64_t position);
     void data_settled(InodeId ino, uint64_t change);
+    bool has_exposed_data(InodeId ino) const;
     void data_renumbered(const Inode& inode);  // its changes were made anew
     void removed(InodeId ino);                 // it has no name left
 
@@ -75,7 +76,6 @@ public:
     // has no exposure.
     void lose_data(const Inode& inode, Errc error, HandleId mapped = 0);
     void lose_names(Errc error);  // the whole name log
-    void lose_all();              // the records are those of a client that has crashed
 
     // --- the rule. `subject` is the file that is removed, named or read, if that is known.
     Status admit(const Caller& caller, Act act, InodeId subject = {}, uint32_t inode_flags = 0);
@@ -126,6 +126,10 @@ public:
     void watch(const LossTable::Watcher& watcher);
     void visit(const LossTable::Watcher& visitor) const;
     void restore(const LossKey& key, LossEntry entry);
+    // After a crash. `number_of` gives the change or position that ends an exposure now. Without
+    // one, it is lost.
+    using NumberOf = std::function<std::optional<uint64_t>(LossKind, InodeId)>;
+    void inherit_exposures(const NumberOf& number_of);
 
     const Counts& counts() const { return counts_; }
 

@@ -83,6 +83,7 @@ struct CommitStep {
     bool operator==(const CommitStep&) const = default;
 };
 
+// Unwritten is large on purpose: each event and each query is a method of a few lines.
 class Unwritten {
 public:
     using Piece = WriteBuffer::Piece;
@@ -133,8 +134,9 @@ public:
     void changed_since_salvage() { salvaged_ = false; }
     // Everything that is not committed must be written again. Requires: no piece is being sent.
     void requeue(uint64_t tail_start);
-    void discard();        // nobody will take the changes any more
-    void retarget_jobs();  // the changes were made anew
+    void discard();  // nobody will take the changes any more
+    void skip_to(uint64_t change) { buffer_.skip_to(change); }  // a crashed client had made it
+    void retarget_jobs();                                       // the changes were made anew
 
     // After any event. Returns the growth of the charge, which wraps around if it has shrunk.
     Charge recharge(uint64_t buffer_memory, Nanos now);

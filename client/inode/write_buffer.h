@@ -40,6 +40,7 @@ public:
     // Takes the bytes in, or counts a change without any. `data` must not be changed afterwards.
     void write(uint64_t offset, const Buffer& data);
     // Forgets all that waits (pieces in flight must still be finished).
+    void skip_to(uint64_t last_write) { last_write_ = std::max(last_write_, last_write); }
     void discard_all();
     // Makes all pieces in flight wait again, on top of `older`. Every flush waits for them.
     void requeue(std::vector<Piece> older);

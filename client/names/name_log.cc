@@ -68,6 +68,7 @@ void NameLog::append(Entry entry) {
     bytes_ += entry.bytes;
     for (const auto& [ino, effect] : entry.touched) positions_[ino].position = end() + 1;
     entries_.push_back(std::move(entry));
+    meta_.recorder().entry_changed(end());
     send_if_due();
 }
 
@@ -75,7 +76,9 @@ bool NameLog::cancel_pending_mark(InodeId ino) {
     const uint64_t position = position_of(ino);
     wire::MakeT* make =
         position > sent_ ? entries_[position - answered_ - 1].op.op.AsMake() : nullptr;
-    return make != nullptr && std::exchange(make->data_pending, false);
+    if (make == nullptr || !std::exchange(make->data_pending, false)) return false;
+    meta_.recorder().entry_changed(position);
+    return true;
 }
 
 // --- depending on it
@@ -95,7 +98,9 @@ void NameLog::hurry(uint64_t position) {
 void NameLog::rest_on(InodeId ino) {
     for (uint64_t position = position_of(ino); position > answered_; --position) {
         Entry& entry = entries_[position - answered_ - 1];
-        if (entry.done && entry.touched.front().first == ino) return void(entry.op.vital = true);
+        if (!entry.done || entry.touched.front().first != ino) continue;
+        if (!std::exchange(entry.op.vital, true)) meta_.recorder().entry_changed(position);
+        return;
     }
 }
 
@@ -144,14 +149,7 @@ void NameLog::send() {
     wire::BatchT batch;
     batch.wants_inodes = needs_inodes();
     batch.replay = replay_.active && !entries_.empty() && entries_.front().must_succeed();
-    if (batch.replay) {
-        for (const auto& [ino, effect] : entries_.front().touched)
-            batch.seen.emplace_back(ino.value, positions_.at(ino).seen_version);
-        if (const std::optional<Attr>& before = entries_.front().before) {
-            batch.before = std::make_unique<wire::AttrT>();
-            put_attr(*before, batch.before.get());
-        }
-    }
+    if (batch.replay) describe_for_replay(entries_.front(), &batch);
     size_t bytes = 0;
     for (const Entry& entry : entries_) {
         if (batch.ops.size() == kMaxOpsPerBatch || bytes >= kBatchBytes) break;
@@ -167,6 +165,14 @@ void NameLog::send() {
     });
 }
 
+void NameLog::describe_for_replay(const Entry& entry, wire::BatchT* batch) const {
+    for (const auto& [ino, effect] : entry.touched)
+        batch->seen.emplace_back(ino.value, positions_.at(ino).seen_version);
+    if (!entry.before) return;
+    batch->before = std::make_unique<wire::AttrT>();
+    put_attr(*entry.before, batch->before.get());
+}
+
 NameLog::Entry NameLog::pop() {
     Entry entry = std::move(entries_.front());
     entries_.pop_front();
@@ -179,16 +185,17 @@ NameLog::Entry NameLog::pop() {
 }
 
 // Callbacks may append. The next batch leaves after all of them.
-void NameLog::on_answer(MetaAnswer answer) {
+void NameLog::on_answer(MetaAnswer answer, size_t retired) {
     wire::MetaReplyT& reply = answer.reply;
     if (reply.first_inode != 0)
         ranges_.push_back({reply.first_inode, reply.first_inode + kInodesPerRange});
     if (!answer.status.is_ok()) return end_batch(answer.status);
-    auto next = reply.outcomes.begin();
-    for (size_t i = 0; i < reply.changes && i < entries_.size(); ++i) {
-        entries_[i].answered = true;
+    auto next = std::ranges::find_if(reply.outcomes, [=](auto& one) { return one->op >= retired; });
+    for (size_t i = retired; i < reply.changes && i - retired < entries_.size(); ++i) {
+        Entry& entry = entries_[i - retired];
+        entry.answered = true;
         if (next == reply.outcomes.end() || (*next)->op != i) continue;
-        const auto outcome = entries_[i].outcome = std::make_shared<MetaAnswer>();
+        const auto outcome = entry.outcome = std::make_shared<MetaAnswer>();
         outcome->reply = std::move(**next++);
         if (outcome->reply.errc != 0)
             outcome->status = Status(static_cast<Errc>(outcome->reply.errc));
@@ -220,11 +227,15 @@ void NameLog::retire_answered() {
         }
         const Entry entry = pop();
         if (!entry.done && outcome.status.is_ok() && on_committed_) on_committed_(entry, answered_);
+        const uint64_t position = answered_;
         replay_.sent = false;
         wake(Status());
         lay_over(outcome.reply.attr.get());
         if (entry.done) entry.done(std::move(outcome));
+        if (failure.is_ok()) meta_.recorder().entries_ended(position);
     }
+    for (size_t i = 1; i < entries_.size() && entries_[i].answered; ++i)
+        meta_.recorder().entry_changed(first_position() + i);
     end_batch(failure);
 }
 
@@ -239,6 +250,35 @@ void NameLog::end_batch(const Status& failure) {
 void NameLog::wake(const Status& status) {
     while (!waiting_.empty() && waiting_.begin()->first <= answered_)
         waiting_.extract(waiting_.begin()).mapped()(status);
+}
+
+// --- for the journal
+
+void NameLog::on_lease_lost(InodeId ino) {
+    for (uint64_t position = position_of(ino); position > answered_; --position) {
+        const auto& touched = entries_[position - first_position()].touched;
+        if (std::ranges::count(touched, ino, &std::pair<InodeId, Effect>::first) > 0)
+            meta_.recorder().entry_changed(position);
+    }
+}
+
+void NameLog::begin_inheritance(uint64_t first_position) {
+    answered_ = first_position - 1;
+    sending_ = ++last_batch_;
+}
+
+// Its callback may have retired some entries before the crash. Its inode numbers are not needed.
+MetaDone NameLog::inherit_batch(uint64_t first) {
+    sent_ = hurried_ = end();
+    return [this, number = sending_, retired = first_position() - first](MetaAnswer answer) {
+        answer.reply.first_inode = 0;
+        if (number == sending_) on_answer(std::move(answer), retired);
+    };
+}
+
+void NameLog::end_inheritance() {
+    sent_ = hurried_ = end();
+    end_batch(Status());
 }
 
 // --- losing it
@@ -258,6 +298,7 @@ void NameLog::drop_all(const Status& why) {
     const auto changes = static_cast<size_t>(std::ranges::count_if(entries_, &Entry::must_succeed));
     std::deque<Entry> dropped;
     while (!entries_.empty()) dropped.push_back(pop());
+    const uint64_t last = answered_;
     if (changes > 0) {
         LFS_LOG(error,
                 "the last {} directory changes are lost: {}",
@@ -268,6 +309,7 @@ void NameLog::drop_all(const Status& why) {
         changes_lost_ += changes;
         on_lost_(dropped, why.code());
     }
+    meta_.recorder().entries_ended(last);
     wake(changes > 0 ? Status(Errc::io, "earlier directory changes were lost") : Status());
     const Errc again = why.code() == Errc::no_session ? Errc::no_session : Errc::recall;
     for (const Entry& entry : dropped) {

@@ -42,6 +42,7 @@ public:
         std::vector<std::pair<InodeId, Effect>> touched;  // an effect may be null
         MetaDone done;                                    // of a write-back
         int32_t thread = 0;                               // that was answered
+        RequestId request = 0;
         size_t bytes = 0;
         Nanos appended_at = 0;
         bool answered = false;                // by the leader
@@ -77,6 +78,7 @@ public:
     size_t size() const { return entries_.size(); }
     Nanos age() const { return empty() ? 0 : loop_.now() - entries_.front().appended_at; }
     uint64_t end() const { return answered_ + entries_.size(); }  // its last position
+    uint64_t first_position() const { return answered_ + 1; }
     uint64_t position_of(InodeId ino) const;  // of the last entry that touches it; 0: none
     void hurry(uint64_t position);
     // If a write-back of the file fails that is in the log now, all behind it is lost too.
@@ -95,6 +97,15 @@ public:
     // Called for each change that was answered from memory, once the leader has it.
     using Committed = std::function<void(const Entry&, uint64_t position)>;
     void on_committed(Committed tell) { on_committed_ = std::move(tell); }
+
+    // --- for the journal
+    void describe_for_replay(const Entry& entry, wire::BatchT* batch) const;
+    void on_lease_lost(InodeId ino);
+    // A successor appends the entries of a crashed client between the first call and one of the
+    // others. The result of inherit_batch() takes the answer to the batch that was under way.
+    void begin_inheritance(uint64_t first_position);
+    MetaDone inherit_batch(uint64_t first_position);
+    void end_inheritance();
 
     void lose_session();
     void say_left() const;  // in the log file, when the mount gives up
@@ -122,7 +133,7 @@ private:
     bool needs_inodes() const;
     void send_if_due();
     void send();
-    void on_answer(MetaAnswer answer);
+    void on_answer(MetaAnswer answer, size_t retired = 0);  // entries of its batch
     void retire_answered();
     void end_batch(const Status& failure);
     Entry pop();

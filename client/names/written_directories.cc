@@ -235,9 +235,15 @@ void WrittenDirectories::tick() {
 }
 
 // One that is leaving may be another session's by now.
+bool WrittenDirectories::is_leased(InodeId dir) const {
+    const auto found = directories_.find(dir);
+    return found != directories_.end() &&
+           (found->second.state == State::held || found->second.state == State::closing);
+}
+
 void WrittenDirectories::declare(std::vector<wire::OpenRecordT>* records) const {
     for (const auto& [dir, directory] : directories_) {
-        if (directory.state != State::held && directory.state != State::closing) continue;
+        if (!is_leased(dir)) continue;
         wire::OpenRecordT& record = records->emplace_back();
         record.ino = dir.value;
         record.lease = wire::LeaseMode::write;
@@ -247,8 +253,9 @@ void WrittenDirectories::declare(std::vector<wire::OpenRecordT>* records) const 
 // The leader refuses what the log still has for it.
 void WrittenDirectories::on_lost(InodeId dir) {
     const auto found = directories_.find(dir);
-    if (found != directories_.end() && found->second.state == State::closing)
-        found->second.state = State::leaving;
+    if (found == directories_.end() || found->second.state != State::closing) return;
+    found->second.state = State::leaving;
+    names_.log().on_lease_lost(dir);
 }
 
 void WrittenDirectories::on_session_lost() {

@@ -55,6 +55,8 @@ public:
     bool holds_any() const;
     void tick();
     void declare(std::vector<wire::OpenRecordT>* records) const;
+    bool is_leased(InodeId dir) const;  // as far as an Attach would declare it
+    void inherit(InodeId dir) { directories_[dir].state = State::held; }  // for the journal's log
     void on_lost(InodeId dir);
     void on_session_lost();
 

@@ -156,6 +156,13 @@ void Attributes::setattr(const Caller& caller,
                          const SetAttrs& attrs,
                          Done<Attr> done) {
     if (attrs.size && *attrs.size > kFileSizeLimit) return done(Errc::fbig);
+    if (meta_.recorder().is_inherited(caller.request)) {
+        const auto answered = [=, this](const MetaAnswer& answer) {
+            answer.status.is_ok() ? getattr(caller, ino, done) : done(answer.status);
+        };
+        const Task retry = [=, this] { setattr(caller, ino, attrs, done); };
+        if (changes_.answer_inherited(caller, Effect::attributes, retry, answered)) return;
+    }
     if (attrs.atime || attrs.atime_now) atimes_.forget(ino);
     if (attrs.size || attrs.mtime_now) {
         const bool wholly = attrs.size.value_or(0) == 0;
@@ -178,7 +185,7 @@ void Attributes::setattr(const Caller& caller,
         inodes_.losses().buffered(caller, *inodes_.handle(inode->last_writer), false);
         return done(inode->shown());
     }
-    if (inode->opens.may_be_closed()) flusher_.skip_empty_commit(*inode);
+    if (inode->opens.may_be_closed()) flusher_.skip_empty_commit(inode);
     // The leader checks a change of owner against the committed size.
     if (!must_follow_data(*inode, attrs) &&
         (!inode->dirty() || changes_.quotas().may_gather(caller, *inode, attrs)))
@@ -284,7 +291,8 @@ void Attributes::set_size(const Caller& caller,
 bool Attributes::may_gather(const Caller& caller, const Inode& inode, const SetAttrs& attrs) const {
     const bool ours = leases_.may_write_now(inode) && !inode.lease.shared();
     const bool is_written = inodes_.handle(inode.last_writer) && !inode.opens.may_be_closed();
-    if (!ours || !is_written || caller.check || !inode.held->attr_known) return false;
+    if (!ours || !is_written || caller.check || caller.is_kernel_thread || !inode.held->attr_known)
+        return false;
     if (!inode.opens.is_new() && !changes_.acks().allowed().sole_writer) return false;
     if (sets_permissions(attrs) && (inode.held->attr.size > 0 || inode.unwritten.committing()))
         return false;
@@ -311,8 +319,10 @@ void Attributes::set(const Caller& caller, InodeId ino, const SetAttrs& attrs, D
     };
     void_data();
     if (attrs.flags) names_.kernel().forget_attr(ino);
-    if (const InodePtr inode = inodes_.find(ino); inode && inode->held)
+    if (const InodePtr inode = inodes_.find(ino); inode && inode->held) {
         inode->held->requested = attrs;
+        meta_.recorder().file_changed(inode);
+    }
     changes_.carry_out(
         caller,
         to_wire(ino, attrs),
@@ -324,6 +334,7 @@ void Attributes::set(const Caller& caller, InodeId ino, const SetAttrs& attrs, D
             const InodePtr inode = inodes_.find(ino);
             if (inode && cuts && inode->held) inode->held->cut_inline();
             if (inode && inode->lease.held()) inode->held->requested = {};
+            if (inode) meta_.recorder().file_changed(inode);
             // A commit of its data may have overtaken the answer.
             const bool newer = inode && !cuts && leases_.knows_attr(*inode);
             done(newer ? inode->shown() : inodes_.overlaid(*attr));

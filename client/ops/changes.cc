@@ -28,8 +28,36 @@ bool may_take_name(const wire::MutationOpUnion& op) {
 
 }  // namespace
 
+// The answer brings no lease, as that to a repeated request.
+bool Changes::answer_inherited(const Caller& caller,
+                               Effect effect,
+                               const Task& retry,
+                               const MetaDone& done) {
+    Recorder& recorder = meta_.recorder();
+    if (recorder.wait_for_replay([retry](const Status&) { retry(); })) return true;
+    const Result<std::optional<Outcome>> outcome = recorder.outcome(caller.request, effect);
+    if (outcome && !*outcome) return false;
+    if (!outcome || !(*outcome)->ino) {
+        done({outcome.status(), {}});
+        return true;
+    }
+    names_.getattr(caller, (*outcome)->ino, [=, existed = (*outcome)->existed](MetaAnswer found) {
+        MetaAnswer answer{found.status, {}, 2};
+        answer.reply.attr = std::move(found.reply.attr);
+        answer.reply.existed = existed;
+        done(std::move(answer));
+    });
+    return true;
+}
+
 void Changes::begin(const ChangePtr& change) {
     Losses& losses = inodes_.losses();
+    if (meta_.recorder().is_inherited(change->caller.request) && !change->op.AsSetAttr()) {
+        if (names_view(change->op)) return change->done({Status(Errc::io, "it may have run"), {}});
+        if (answer_inherited(
+                change->caller, Effect::names, [=, this] { begin(change); }, change->done))
+            return;
+    }
     if (names_view(change->op)) {
         const std::optional<Losses::Act> act = act_of(change->op);
         if (Status may = act ? losses.admit(change->caller, *act) : Status(); !may.is_ok())
@@ -146,11 +174,18 @@ Changes::Phase Changes::write_data(const ChangePtr& change) {
     return Phase::suspended;
 }
 
-// A rename at the leader may publish a whole tree.
+// A rename at the leader may publish a whole tree. A program that has copied one ends with the
+// attributes of its top directory, and may then remove the original (A10).
 Changes::Phase Changes::follow_closed_data(const ChangePtr& change) {
     const InodeId victim = change->plan ? change->plan->victim : InodeId{};
+    const auto may_end_tree = [&] {
+        const InodeId ino = wire::attributes_changed_by(change->op);
+        const std::optional<Attr> attr = ino ? names_.attr(ino) : std::nullopt;
+        return ino && (attr ? S_ISDIR(attr->mode) : !inodes_.find(ino));
+    };
     const bool is_needed =
-        victim || (!change->plan && (change->op.AsRename() || change->op.AsUnlink()));
+        victim ||
+        (!change->plan && (change->op.AsRename() || change->op.AsUnlink() || may_end_tree()));
     if (!is_needed || change->next_data_phase > Phase::follow_closed_data) return Phase::submit;
     change->next_data_phase = Phase::submit;
     const bool is_last_name = victim && names_.attr(victim)->nlink == 1;
@@ -217,7 +252,7 @@ void Changes::after_data(const ChangePtr& change, InodeId ino, const Task& then)
 }
 
 bool Changes::may_log(const Caller& caller) const {
-    return names_.counts(caller) && acks_.may_log_names();
+    return !caller.is_kernel_thread && names_.counts(caller) && acks_.may_log_names();
 }
 
 bool Changes::would_log(const Caller& caller, const wire::SetAttrT& op) const {
@@ -378,13 +413,14 @@ void Changes::answer(Change& change, LogPlan plan) {
     const bool removes_directory = change.op.AsUnlink() && change.op.AsUnlink()->directory;
     if (change.op.AsUnlink()) removing_until_ = logged.time_ns + kBetweenRemovals;
     entry.thread = change.caller.pid;
+    entry.request = change.caller.request;
     entry.touched = std::move(plan.touched);
-    for (const auto& [ino, effect] : entry.touched) {
-        if (!answer.exposed_by_opener)
-            inodes_.losses().logged(change.caller, ino, names_.log().end() + 1);
-    }
     logged.op = std::move(change.op);
     names_.log().append(std::move(entry));
+    for (const auto& [ino, effect] : names_.log().entries().back().touched) {
+        if (!answer.exposed_by_opener)
+            inodes_.losses().logged(change.caller, ino, names_.log().end());
+    }
     if (removes_directory) directories_.removed(plan.victim);
     change.done(std::move(answer));
 }

@@ -50,6 +50,13 @@ public:
         lost_locks_.after_late_close(caller.pid, [this, change] { begin(change); });
     }
 
+    // False: the request is to be carried out. Otherwise a crashed client may have done that, and
+    // either `done` gets its answer, or `retry` is called (J3).
+    bool answer_inherited(const Caller& caller,
+                          Effect effect,
+                          const Task& retry,
+                          const MetaDone& done);
+
     EarlyAcks& acks() const { return acks_; }
     LogQuotas& quotas() const { return quotas_; }
     bool would_log(const Caller& caller, const wire::SetAttrT& op) const;

@@ -234,6 +234,7 @@ void OpenFiles::add_handle(const InodePtr& inode,
     if (created.data_pending)
         inodes_.losses().buffered(caller, *file, (flags & OpenMode::kAppend) != 0);
     auto answer = [=, this](bool keep_cache) {
+        meta_.recorder().file_changed(inode);
         // Its reads may all be served by the kernel.
         constexpr uint32_t kNoReader = OpenMode::kAccess | OpenMode::kNoAtime | OpenMode::kInternal;
         if (keep_cache && (flags & kNoReader) == 0) attributes_.was_read(inode->ino);
@@ -446,7 +447,7 @@ CloseFacts OpenFiles::close_facts(const Inode& inode) const {
 void OpenFiles::close(const InodePtr& inode, bool may_delay) {
     if (!inode->is_unused()) return;
     if (inodes_.find(inode->ino) == inode) inodes_.obtain(inode->ino);  // it is no longer cached
-    flusher_.skip_empty_commit(*inode);
+    flusher_.skip_empty_commit(inode);
     CloseFacts facts = close_facts(*inode);
     facts.may_delay &= may_delay;
     switch (inode->opens.next_step(facts)) {
@@ -470,7 +471,8 @@ void OpenFiles::close(const InodePtr& inode, bool may_delay) {
 
 void OpenFiles::release_at_leader(const InodePtr& inode) {
     if (inode->lease.held()) inode->end_lease();  // Release returns it too
-    inode->opens.request_queued([this, inode] {   // runs at once
+    meta_.recorder().file_changed(inode);
+    inode->opens.request_queued([this, inode] {  // runs at once
         inode->opens.release_sent();
         inode->lease.close_sent();
         locks_.closed(inode->ino);

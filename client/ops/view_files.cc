@@ -91,6 +91,8 @@ void ViewFiles::read(const Caller& caller,
                      const HandlePtr& file,
                      DataRange range,
                      Done<ReadData> done) {
+    if (file->awaiting_reopen)
+        return file->awaiting_reopen->push_back([=, this] { read(caller, file, range, done); });
     if (!admit(*file->inode, done)) return;
     if (file->inode->held->small()) return reader_.read(caller, file, range, std::move(done));
     reader_.read(caller, file, range, [=, this](const Result<ReadData>& data) {

@@ -80,6 +80,11 @@ void Writer::write(const Caller& caller,
     if (!caller.waits()) return;  // interrupted while it waited: it must not happen any more
     if (auto error = tell_loss(*file, job.way); !error.is_ok()) return done(error);
     if (job.data.empty()) return done(uint64_t{0});
+    // A crashed client has taken it in, and may have been committing it (J3).
+    if (meta_.recorder().is_inherited(caller.request)) {
+        has_begun(caller.fate);
+        return write_through(caller, file, job, done);
+    }
     if (!job.at_end && too_large(job.offset, job.data)) return done(Errc::fbig);
     if (flusher_.full()) {
         return flusher_.wait_for_room([=, this] { write(caller, file, job, done); });
@@ -165,13 +170,15 @@ void Writer::accept(const Caller& caller,
     inode->opens.data_written();
     if (job.way != Way::of_page && !inode->pages.is_covered())
         inode->retained.written({offset, size}, held.size);
-    inode->write(
-        offset,
-        job.way == Way::of_page ? Pages::under_passing(*inode, offset, job.data) : job.data,
-        meta_.cluster_now());
+    const Buffer data =
+        job.way == Way::of_page ? Pages::under_passing(*inode, offset, job.data) : job.data;
+    const bool is_batched = job.way == Way::of_page && batches_pages(*inode);
+    meta_.recorder().file_changed(inode);
+    inode->write(offset, data, meta_.cluster_now());
+    meta_.recorder().data_written(
+        inode, {offset, data.view(), caller.request, caller.pid, job.at_end, is_batched});
     if (!job.at_end) inode->unwritten.was_no_append();
-    if (job.way == Way::of_page && batches_pages(*inode))
-        inode->page_batch.page_buffered(inode->last_change(), inode->may_store());
+    if (is_batched) inode->page_batch.page_buffered(inode->last_change(), inode->may_store());
     if (job.at_end)
         done = pages_.appended(inode, job.way, {job.offset, size}, offset, std::move(done));
     if (job.way != Way::of_page) {
@@ -189,6 +196,7 @@ void Writer::accept(const Caller& caller,
     done(size);
     advance_(inode);  // full pieces go out at once
     quotas_.commit_if_due(inode);
+    flusher_.bound_journal(inode);
 }
 
 void Writer::write_through(const Caller& caller,
@@ -208,10 +216,12 @@ void Writer::write_through(const Caller& caller,
     flusher_.flush(inode, flushed);
 }
 
-void Writer::close(const HandlePtr& file, StatusDone done) {
+void Writer::close(const Caller& caller, const HandlePtr& file, StatusDone done) {
     const InodePtr inode = file->inode;
     if (inode->is_lost() || !inode->dirty() ||
-        (!locks_.has_any(file->ino) && leases_.may_write_now(*inode) && acks_.close_early(*file))) {
+        (!caller.is_kernel_thread && !locks_.has_any(file->ino) && leases_.may_write_now(*inode) &&
+         acks_.close_early(*file))) {
+        meta_.recorder().file_changed(inode);
         // A shell closes one descriptor of a redirection before its program has written.
         if (!inode->unwritten.has_only_mark()) losses_.closed(*file);
         return done(losses_.check_handle(*file));

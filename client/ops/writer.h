@@ -64,7 +64,7 @@ public:
                Done<uint64_t> done);
     // close(2). The last handle's commit gives the lease back, so that the next open elsewhere need
     // not recall it.
-    void close(const HandlePtr& file, StatusDone done);
+    void close(const Caller& caller, const HandlePtr& file, StatusDone done);
     void fsync(const Caller& caller, const HandlePtr& file, bool datasync, StatusDone done);
     // Wraps the final answer to a write, also one that timed out (coherence/page_batches.h).
     // The stores into a page have returned long ago, so its failure is a loss.

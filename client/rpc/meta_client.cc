@@ -66,6 +66,7 @@ uint64_t MetaClient::mutate(Change change,
     request.change = change;
     request.call = request.fate = caller.fate;
     request.pid = caller.pid;
+    request.request = caller.request;
     request.mutation = std::make_shared<wire::MutationT>();
     request.mutation->caller = to_wire(caller);
     request.mutation->op = std::move(op);
@@ -94,7 +95,7 @@ std::vector<MetaDone> MetaClient::withdraw(const Selector& selects) {
             ++it;
             continue;
         }
-        if (request.slot) slots_.release(*request.slot);
+        if (request.slot) release_slot(*request.slot);
         withdrawn.push_back(std::move(request.done));
         it = requests_.erase(it);
     }
@@ -203,12 +204,15 @@ void MetaClient::try_send(uint64_t id) {
     Method method = Method::query;
     Bytes body;
     switch (request.kind) {
-        case Kind::mutation:
-            if (!request.slot && !take_slot(id, request)) return;
+        case Kind::mutation: {
+            const bool is_new = !request.slot;
+            if (is_new && !take_slot(id, request)) return;
             has_begun(request.fate);
             method = Method::mutation;
             body = wire::encode<wire::Mutation>(*request.mutation);
+            if (is_new) recorder_->mutation_sent(*request.mutation, body, request.request);
             break;
+        }
         case Kind::query:
             request.query->session = session_.number;
             body = wire::encode<wire::Query>(*request.query);
@@ -269,7 +273,7 @@ void MetaClient::on_reply(uint64_t id, uint64_t try_number, RpcReply reply) {
     if (code == Errc::dquot && request.slot && !std::exchange(request.exceeded_quota, true) &&
         events_.wait_for_quota([this, id] { log_has_left(id, Status()); })) {
         request.behind_log = true;
-        slots_.release(*request.slot);
+        release_slot(*request.slot);
         request.slot.reset();
         return pass_slot();
     }
@@ -305,16 +309,21 @@ void MetaClient::run_later() {
     later_timer_.start(later_.begin()->first - loop_.now(), [this] { run_later(); });
 }
 
+// The slot keeps the answer at the leader until the callback has drawn its consequences (J2).
 void MetaClient::finish(uint64_t id, MetaAnswer answer) {
-    auto it = requests_.find(id);
-    MetaDone done = std::move(it->second.done);
-    const std::optional<uint32_t> slot = it->second.slot;
-    requests_.erase(it);
-    if (slot) {
-        slots_.release(*slot);
-        pass_slot();
-    }
-    done(std::move(answer));
+    const Request request = std::move(requests_.extract(id).mapped());
+    if (request.slot && answer.status.is_ok() && is_waited_for(request.fate))
+        recorder_->mutation_succeeded(*request.mutation, answer.reply, request.request);
+    const uint64_t sessions_lost = counts_.sessions_lost;
+    request.done(std::move(answer));
+    if (!request.slot || counts_.sessions_lost != sessions_lost) return;
+    release_slot(*request.slot);
+    pass_slot();
+}
+
+void MetaClient::release_slot(uint32_t slot) {
+    recorder_->slot_released(slot);
+    slots_.release(slot);
 }
 
 // Urgent first; a normal one takes the slot only if it is not a reserved one. It goes past those

@@ -33,7 +33,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/base/types.h"
+#include "client/base/recorder.h"
 #include "client/base/view_numbers.h"
 #include "client/rpc/cluster_clock.h"
 #include "client/rpc/open_reporter.h"
@@ -127,6 +127,14 @@ public:
     void restore(const wire::SavedClientT& state);  // before start()
     // Another process may have made up to `skipped` attempts to attach, and given our leases back.
     void attach_again(uint64_t skipped);
+    // After a crash (client/journal/journal.h). The restored session attaches only when told to.
+    bool can_be_continued() const { return session_.can_be_continued; }
+    void start_attaching();
+    void repeat_mutation(wire::MutationT mutation,
+                         RequestId request,
+                         MetaDone done);  // in its slot
+    Recorder& recorder() const { return *recorder_; }
+    void set_recorder(std::unique_ptr<Recorder> recorder) { recorder_ = std::move(recorder); }
 
     // The result is the number of the request, for slot_of().
     uint64_t mutate(Change change, const Caller& caller, wire::MutationOpUnion op, MetaDone done);
@@ -203,7 +211,9 @@ private:
         uint64_t writer = 0;          // its name at the chunkds
         uint64_t client_id_high = 0;  // the name under which it is being opened, or was
         uint64_t client_id_low = 0;
+        uint64_t crashed_writer = 0;  // the next Attach has this name fenced
         Nanos lease_until = 0;
+        bool can_be_continued = false;  // the leader would do that
         bool roomy = false;
         bool nearly_full = false;
         bool logs_changes = false;
@@ -217,6 +227,7 @@ private:
         size_t hint_hops = 0;  // hints followed at once, one after the other
         std::string refusal;   // the last that the log has
         bool asking = false;
+        bool is_suspended = false;
         uint64_t question = 0;  // the newest: whoever was asked before is not listened to
         uint64_t hello_term = 0;
     };
@@ -229,6 +240,7 @@ private:
         Change change = Change::plain;              // mutations
         FatePtr fate;                               // likewise
         int32_t pid = 0;                            // likewise
+        RequestId request = 0;                      // likewise
         std::shared_ptr<wire::MutationT> mutation;  // exactly one of the three
         std::shared_ptr<wire::QueryT> query;
         std::shared_ptr<wire::SessionRequestT> session;
@@ -254,6 +266,7 @@ private:
     void again_later(uint64_t id);
     void run_later();
     void finish(uint64_t id, MetaAnswer answer);
+    void release_slot(uint32_t slot);
     void pass_slot();
     void resend_all();
 
@@ -309,6 +322,7 @@ private:
     std::array<std::deque<uint64_t>, 2> wants_slot_;  // mutations without one, by age; urgent first
     Counts counts_;
     OpenReporter opens_;
+    std::unique_ptr<Recorder> recorder_ = std::make_unique<Recorder>();
     const ProcessIdentity process_ = options_.identify();
     std::function<void()> stopped_;
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "client/rpc/meta_client.h"
+#include "common/wire/footprint.h"
 #include "common/wire/handover.h"
 
 namespace lumeofs::client {
@@ -40,6 +41,28 @@ void MetaClient::restore(const wire::SavedClientT& state) {
     session_.writer = saved.writer;
     slots_.restore(saved.slots);
     search_.question = saved.attach_number;
+    if (!saved.has_crashed) return;
+    session_.crashed_writer = saved.writer;
+    session_.can_be_continued = search_.is_suspended = true;
+}
+
+void MetaClient::start_attaching() {
+    if (std::exchange(search_.is_suspended, false)) search(metads_.guess());
+}
+
+void MetaClient::repeat_mutation(wire::MutationT mutation, RequestId program, MetaDone done) {
+    Request request;
+    request.kind = Kind::mutation;
+    request.change = mutation.batch || wire::footprint_of(mutation.op).write_lease ? Change::leased
+                                                                                   : Change::plain;
+    request.request = program;
+    request.slot = mutation.slot;
+    request.tries = 1;
+    request.exceeded_quota = true;  // its program tries again
+    request.mutation = std::make_shared<wire::MutationT>(std::move(mutation));
+    request.done = std::move(done);
+    slots_.occupy(*request.slot);
+    submit(std::move(request), std::nullopt);
 }
 
 void MetaClient::attach_again(uint64_t skipped) {

@@ -148,6 +148,7 @@ void MetaClient::lost_leader(const wire::MetaReplyT* reply) {
 }
 
 void MetaClient::probe_next() {
+    if (search_.is_suspended) return;
     const std::optional<size_t> next = metads_.to_ask();
     metads_.guess(std::nullopt);
     if (next) return probe(*next);
@@ -182,6 +183,7 @@ void MetaClient::attach(size_t at, uint64_t number, const std::shared_ptr<Declar
     wire::AttachT op;
     op.number = number;
     op.locks_serial = left->locks_serial;
+    op.crashed_writer = session_.crashed_writer;
     op.resumes = true;
     op.reports_use = true;
     op.reports_opens = true;
@@ -232,6 +234,9 @@ void MetaClient::on_probe(size_t at, uint64_t number, bool attach, Nanos sent, R
     const Errc code = answer.status.code();
     if (answer.status.is_ok()) {
         learn(answer.reply);
+        // A leader of release 0.4.0 has not fenced the writes of the crashed client.
+        if (attach && session_.crashed_writer != 0 && !answer.reply.fences_writers)
+            return session_lost();
         if (attach) return become_ready(at, sent, answer.reply);
         session_.number = answer.reply.session;
         LFS_LOG(info, "session {} opened at {}", session_.number, metads_.address(at));
@@ -287,6 +292,9 @@ void MetaClient::become_ready(size_t at, Nanos sent, const wire::MetaReplyT& rep
     session_.extend(sent, reply);
     renew_timer_.repeat(kBeat, [this] { renew(); });
     const bool lapsed = std::exchange(session_.writer, reply.writer) != reply.writer;
+    session_.crashed_writer = 0;
+    session_.can_be_continued = reply.fences_writers;
+    recorder_->session_changed();
     for (uint64_t ino : reply.lost) events_.on_lease_gone(InodeId{ino});
     if (lapsed) events_.on_lapsed();
     renew();  // first: then a session that had lapsed is back for later leaders, too
@@ -317,6 +325,8 @@ void MetaClient::session_lost() {
         warn, "session {} was ended by the cluster: unconfirmed operations fail", session_.number);
     ++counts_.sessions_lost;
     session_ = new_session();
+    recorder_->session_changed();
+    for (uint32_t slot = 0; slot < kSlotsPerSession; ++slot) recorder_->slot_released(slot);
     slots_.reset();
     search_.hello_term = 0;  // metads that were put back count their terms anew
     for (auto& queue : wants_slot_) queue.clear();

@@ -38,7 +38,8 @@ public:
         LFS_ASSERT(number < kSlotsPerSession && busy_[number]);
         busy_[number] = false;
     }
-    // For a successor process. Requires: no slot is busy.
+    // For a successor process, which repeats the requests in busy slots with their own numbers.
+    void occupy(uint32_t number) { busy_.at(number) = true; }
     std::vector<uint64_t> sequences() const { return {sequence_.begin(), sequence_.end()}; }
     void restore(const std::vector<uint64_t>& sequences) {
         std::copy_n(

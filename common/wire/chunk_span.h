@@ -33,6 +33,7 @@ struct ChunkSpan {
         message->last_chunk = last;
     }
 
+    bool operator==(const ChunkSpan&) const = default;
     bool has_end() const { return last == kEnd; }
     bool whole() const { return first == 0 && has_end(); }
     uint64_t end_offset() const { return (uint64_t{last} + 1) * kChunkSize; }

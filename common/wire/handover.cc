@@ -45,6 +45,24 @@ Result<SavedMountT> decode_saved_mount(View bytes) {
     return state;
 }
 
+View encode_journal_record(const JournalRecordT& record, flatbuffers::FlatBufferBuilder& builder) {
+    builder.Clear();
+    builder.FinishSizePrefixed(JournalRecord::Pack(builder, &record));
+    return {builder.GetBufferPointer(), builder.GetSize()};
+}
+
+Result<JournalRecordT> decode_journal_record(View bytes, size_t* size) {
+    const Status malformed(Errc::corrupt, "a record of the journal is malformed");
+    if (bytes.size() < sizeof(flatbuffers::uoffset_t)) return Status(malformed);
+    *size = sizeof(flatbuffers::uoffset_t) + size_t{flatbuffers::GetPrefixedSize(bytes.data())};
+    if (*size > bytes.size() || *size >= FLATBUFFERS_MAX_BUFFER_SIZE) return Status(malformed);
+    flatbuffers::Verifier verifier(bytes.data(), *size);
+    if (!verifier.VerifySizePrefixedBuffer<JournalRecord>(nullptr)) return Status(malformed);
+    JournalRecordT record;
+    flatbuffers::GetSizePrefixedRoot<JournalRecord>(bytes.data())->UnPackTo(&record);
+    return record;
+}
+
 Result<GuardMessageT> decode_guard_message(View bytes) {
     return unpack_local<GuardMessage>(bytes, "a message of the guard");
 }

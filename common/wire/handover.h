@@ -27,4 +27,8 @@ Bytes encode_local(const GuardMessageT& message);
 Result<SavedMountT> decode_saved_mount(View bytes);
 Result<GuardMessageT> decode_guard_message(View bytes);
 
+// With its size in front, so that other bytes can follow. The result lies in `builder`.
+View encode_journal_record(const JournalRecordT& record, flatbuffers::FlatBufferBuilder& builder);
+Result<JournalRecordT> decode_journal_record(View bytes, size_t* size);
+
 }  // namespace lumeofs::wire

@@ -106,6 +106,17 @@ int32_t caller_id(pid_t pid, uid_t uid) {
     return is_own_thread ? pid : client::unidentified_pid(uid);
 }
 
+// They have no process group, which is quick to ask and rare otherwise.
+bool is_kernel_thread(pid_t pid) {
+    if (pid <= 0 || getpgid(pid) != 0) return false;
+    std::ifstream status = about(pid, "status");
+    for (std::string line; std::getline(status, line);) {
+        if (line.starts_with("SigIgn:"))
+            return (std::stoull(line.substr(7), nullptr, 16) & bit_of(SIGSTOP)) != 0;
+    }
+    return false;
+}
+
 std::optional<FileUser> file_user_of(pid_t pid) {
     FileUser user = {};
     const auto last_of = [](const std::string& line) {

@@ -21,6 +21,7 @@ namespace lumeofs::fusefs {
 
 // The pid by which the client knows a caller: client::unidentified_pid() if /proc does not show it.
 int32_t caller_id(pid_t pid, uid_t uid);
+bool is_kernel_thread(pid_t pid);  // such as the NFS server's
 // With id-mapped mounts the kernel does not say who calls. Threads of the kernel, such as those of
 // nfsd, act for others and count as unknown.
 struct FileUser {

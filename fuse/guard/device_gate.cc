@@ -17,8 +17,10 @@ constexpr pid_t kGateClosed = 1 << 30;  // above every thread ID
 struct DeviceGate {
     std::atomic<pid_t> state;  // the reading thread or 0, and kGateClosed
     pid_t process;
+    std::atomic<bool> has_fatal_signal;
 };
-static_assert(sizeof(DeviceGate) <= kDeviceGateBytes && std::atomic<pid_t>::is_always_lock_free);
+static_assert(sizeof(DeviceGate) <= kDeviceGateBytes / 2 &&
+              std::atomic<pid_t>::is_always_lock_free);
 
 const SharedMemory* volatile g_gate_memory = nullptr;  // it stays mapped, for the signal handler
 std::atomic<DeviceGate*> g_own_gate = nullptr;
@@ -41,12 +43,17 @@ void install_device_gate(SharedMemory memory, size_t offset) {
     g_own_gate = gate;
 }
 
-void close_device_gate(MutableView gate) {
-    close_gate(*reinterpret_cast<DeviceGate*>(gate.data()));
+bool close_device_gate(MutableView memory) {
+    DeviceGate& gate = *reinterpret_cast<DeviceGate*>(memory.data());
+    close_gate(gate);
+    return gate.has_fatal_signal.exchange(false);
 }
 
 void close_own_device_gate() {
-    if (DeviceGate* const gate = g_own_gate) close_gate(*gate);
+    if (DeviceGate* const gate = g_own_gate) {
+        gate->has_fatal_signal = true;
+        close_gate(*gate);
+    }
 }
 
 void pass_device_gate() {

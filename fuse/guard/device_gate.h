@@ -24,8 +24,9 @@ inline constexpr size_t kDeviceGateBytes = 64;
 void install_device_gate(SharedMemory memory, size_t offset);
 
 // Both return when no read is under way and none can begin.
-void close_device_gate(MutableView gate);  // of a crashed client in this PID namespace
-void close_own_device_gate();              // async-signal-safe
+// Of a crashed client in this PID namespace. True, once: it has died of a fatal signal.
+bool close_device_gate(MutableView gate);
+void close_own_device_gate();  // at a fatal signal; async-signal-safe
 
 // Neither returns if the gate is closed.
 ssize_t read_through_gate(int device, std::initializer_list<iovec> parts);  // as readv(2)

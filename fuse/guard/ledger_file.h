@@ -1,14 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-// LedgerLayout: the parts of the one file that a guard keeps for its client. In their order, they
-// are a RequestJournal, unless the kernel resends requests; the device gate; and the records of the
-// CrashLedger, which can grow. CrashLedger::kVersion covers this layout.
+// LedgerLayout: the parts of the one file that a guard keeps for its client, in their order:
+//
+//   a RequestJournal           unless the kernel resends requests
+//   the device gate            its second half has the sizes of the next two parts
+//   the client's journal       sparse
+//   the large requests         of the RequestJournal; sparse
+//   the CrashLedger's records  they can grow
+//
+// CrashLedger::kVersion covers this layout. Version 3 has zeroes for both sizes.
 #pragma once
 
 #include <span>
 
 #include "client/crash_ledger.h"
-#include "fuse/guard/device_gate.h"
-#include "fuse/guard/request_journal.h"
+#include "client/journal/record_store.h"
+#include "fuse/guard/shared_memory.h"
 #include "fuse/kernel/device.h"
 
 namespace lumeofs::fusefs {
@@ -17,22 +23,25 @@ class LedgerLayout {
 public:
     using Record = client::CrashLedger::Record;
 
-    explicit LedgerLayout(const InitFlags& flags)
-        : gate_(flags.resends() ? 0 : RequestJournal::kBytes) {}
+    static Result<SharedMemory> create_file(const InitFlags& flags, size_t journal_bytes);
+    static Result<LedgerLayout> of(const SharedMemory& file, const InitFlags& flags);
 
     size_t gate_offset() const { return gate_; }
-    size_t file_size(size_t records) const {
-        return gate_ + kDeviceGateBytes + records * sizeof(Record);
-    }
-    // Empty if the file is too short.
-    std::span<Record> records(const SharedMemory& file) const {
-        if (file.bytes().size() < file_size(1)) return {};
-        const MutableView bytes = file.bytes().subspan(file_size(0));
-        return {reinterpret_cast<Record*>(bytes.data()), bytes.size() / sizeof(Record)};
-    }
+    size_t file_size(size_t records) const;
+    MutableView journal(const SharedMemory& file) const;
+    MutableView large_requests(const SharedMemory& file) const;
+    std::span<Record> records(const SharedMemory& file) const;
+    // The result owns `file`, a mapping that does not move.
+    client::RecordMemory journal_memory(SharedMemory file) const;
 
 private:
-    size_t gate_;
+    struct Sizes {
+        uint64_t journal = 0;
+        uint64_t large_requests = 0;
+    };
+
+    size_t gate_ = 0;
+    Sizes sizes_;
 };
 
 }  // namespace lumeofs::fusefs

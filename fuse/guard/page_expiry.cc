@@ -5,11 +5,11 @@
 
 #include <algorithm>
 #include <atomic>
-#include <ctime>
 #include <memory>
 #include <utility>
 #include <vector>
 
+#include "common/env/boot_clock.h"
 #include "fuse/guard/ledger_file.h"
 
 namespace lumeofs::fusefs {
@@ -34,12 +34,6 @@ void* invalidate(void* argument) {
     return nullptr;
 }
 
-Nanos boot_time() {
-    timespec now = {};
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return now.tv_sec * kSecond + now.tv_nsec;
-}
-
 }  // namespace
 
 void PageExpiry::check(const GuardPacket& serving, int device, bool has_died) {
@@ -49,9 +43,11 @@ void PageExpiry::check(const GuardPacket& serving, int device, bool has_died) {
     if (!file) return;
     InitFlags flags;
     flags.offered(*reinterpret_cast<const fuse_in_header*>(init.data()), init.size());
-    const auto records = LedgerLayout(flags).records(*file);
+    const Result<LedgerLayout> layout = LedgerLayout::of(*file, flags);
+    if (!layout) return;
+    const auto records = layout->records(*file);
     const Nanos deadline = client::CrashLedger::page_deadline(records);
-    if (!has_died && boot_time() < deadline) return;
+    if (!has_died && time_since_boot() < deadline) return;
     if (std::exchange(expired_, deadline) == deadline) return;
     const auto files = std::make_shared<Files>();
     files->device = OwnedFd::copy_of(device);

@@ -166,7 +166,8 @@ SharedGuard::Exit SharedGuard::continue_after_death(OwnedFd lock) {
         "cannot continue " + options_.mount_point + ", whose guard has died: ";
     if (copy_->message.generation < directory_.generation())
         return shared_guard_failure(cannot + "the ledger of its last client has not arrived");
-    if (copy_->message.ledger_version != client::CrashLedger::kVersion)
+    const uint32_t version = copy_->message.ledger_version;
+    if (version < client::CrashLedger::kOldestVersion || version > client::CrashLedger::kVersion)
         return shared_guard_failure(cannot + "its ledger has the layout of another release");
     ClientProcess client = ClientProcess::adopt(*copy_);
     client.signal(SIGKILL);

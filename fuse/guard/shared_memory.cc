@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fuse/guard/shared_memory.h"
 
+#include <fcntl.h>
 #include <pthread.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -76,6 +77,20 @@ Status SharedMemory::grow(size_t size) {
     if (at == MAP_FAILED) return no_shared_memory();  // NOLINT(performance-no-int-to-ptr)
     bytes_ = {static_cast<uint8_t*>(at), size};
     return {};
+}
+
+bool SharedMemory::reserve(std::span<uint8_t> part) const {
+    if (fallocate(fd(), 0, part.data() - bytes_.data(), std::ssize(part)) != 0) return false;
+    constexpr size_t kSmallestPage = 4'096;
+    volatile uint8_t* const touched = part.data();
+    for (size_t at = 0; at < part.size(); at += kSmallestPage) touched[at] = touched[at];
+    touched[part.size() - 1] = touched[part.size() - 1];
+    return true;
+}
+
+void SharedMemory::release(std::span<uint8_t> part) const {
+    constexpr int kPunch = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+    fallocate(fd(), kPunch, part.data() - bytes_.data(), std::ssize(part));
 }
 
 LifeSign LifeSign::create() {

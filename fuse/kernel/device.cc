@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include "common/admin/figures.h"
+#include "common/admin/mount_control.h"
 #include "common/admin/mount_upgrade.h"
 #include "common/base/log.h"
 #include "fuse/kernel/convert.h"
@@ -146,7 +147,11 @@ RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags) 
     const auto* copy = arguments_of<fuse_copy_file_range_in>(request, size);
     if (request.opcode == FUSE_COPY_FILE_RANGE && copy) facts.written_handle = copy->fh_out;
     facts.runs_once = changes && !facts.is_page;
-    facts.may_have_run = facts.runs_once && (request.unique & kIsResent) != 0;
+    const auto* ioctl = arguments_of<fuse_ioctl_in>(request, size);
+    const bool controls = request.opcode == FUSE_GETXATTR ||
+                          (request.opcode == FUSE_IOCTL && ioctl && ioctl->cmd == kControlCommand);
+    if (facts.runs_once && !controls) facts.id = request.unique & ~kIsResent;
+    facts.is_resent = (request.unique & kIsResent) != 0;
     facts.depends_on_user = (changes && request.opcode != FUSE_WRITE) ||
                             request.opcode == FUSE_LISTXATTR || name.starts_with("system.lumeofs.");
     facts.opens = request.opcode == FUSE_OPEN;
@@ -227,6 +232,11 @@ void InitFlags::agreed(View reply) {
 bool resend_requests(int fd) {
     const fuse_out_header header = {sizeof header, kNotifyResend, 0};
     return write(fd, &header, sizeof header) >= 0;
+}
+
+bool awaits_reply(const fuse_in_header& request) {
+    return request.len >= sizeof request && request.opcode != FUSE_FORGET &&
+           request.opcode != FUSE_BATCH_FORGET && request.opcode != FUSE_INTERRUPT;
 }
 
 // This replies to the request's INTERRUPT. The kernel says EINVAL if there has been no signal.

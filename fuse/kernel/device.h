@@ -56,7 +56,8 @@ struct RawFacts {
     bool is_repeatable = false;         // a read or a wait for a lock
     bool is_page = false;               // the write-back of a mapping
     bool runs_once = false;             // any other change
-    bool may_have_run = false;          // such a change that a crashed client had received
+    client::RequestId id = 0;           // of such a change, if the journal has its outcome
+    bool is_resent = false;             // a crashed client had received it
     uint64_t written_handle = 0;        // of a program's write or copy_file_range
     bool waits_for_lock = false;
     bool opens = false;
@@ -88,6 +89,7 @@ bool expire_name(int fd, uint64_t directory, const std::string& name);
 
 // The kernel is to deliver all unanswered requests again, marked as such. False: it has refused.
 bool resend_requests(int fd);
+bool awaits_reply(const fuse_in_header& request);
 // Whether a request that was read still waits for its reply. If its caller has got a signal, the
 // kernel delivers the INTERRUPT again.
 bool probe_request(int fd, uint64_t unique);

@@ -86,6 +86,9 @@ Request::Request(Session& session, fuse_req_t req, const char* name)
     caller_.umask = context->umask;
     caller_.has_group = has_group;
     caller_.lacks_fsetid = lacks_fsetid;
+    caller_.request = facts_.id;
+    if (facts_.has_author || facts_.effect == RawFacts::Effect::flushes)
+        caller_.is_kernel_thread = is_kernel_thread(caller_.pid);
     caller_.op = session.vfs().new_op();
     caller_ = session.vfs().as_exported(std::move(caller_));
     if (ControlChannel* control = session.control(); control && control->activity().is_on())
@@ -95,11 +98,11 @@ Request::Request(Session& session, fuse_req_t req, const char* name)
 void Request::hide_from_activity() { watched_.reset(); }
 
 Request::~Request() {
-    if (!req_) return;
-    if (!session_.stopping()) {
+    if (req_ && !session_.stopping())
         LFS_LOG(error, "{}: the request was dropped without an answer", name_);
-    }
-    error(Status(Errc::io));
+    if (req_) error(Status(Errc::io));
+    if (facts_.id != 0 && !session_.stopping())
+        session_.vfs().parts().meta().recorder().request_answered(facts_.id);
 }
 
 fuse_req_t Request::take() {

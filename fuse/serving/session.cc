@@ -113,7 +113,7 @@ void Session::serve(const Task& usable) {
             [&](iovec* parts, int count) { write_reply(device, parts, count, this); });
         for (const client::HandleId handle : std::exchange(failed_writes_, {}))
             write_failed(handle);
-        for (Bytes& request : std::exchange(inherited_, {})) dispatch(request);
+        for (Bytes& request : std::exchange(inherited_, {})) dispatch(request, true);
         loop_.watch(device, [this] { receive(); });
         const auto kubelet = std::make_shared<KubeletWaits>(vfs_, options_);
         unmount_timer_.repeat(kUnmountLook, [this, kubelet] {
@@ -257,11 +257,12 @@ bool Session::kernel_has(InodeId node) const {
 }
 
 // Every request passes here, also one that a predecessor has left or the kernel sends again.
-void Session::dispatch(std::span<uint8_t> request) {
+void Session::dispatch(std::span<uint8_t> request, bool is_inherited) {
     if (stops_at_barrier(request)) return;
     auto* header = reinterpret_cast<fuse_in_header*>(request.data());
     raw_ = read_raw(*header, request.size(), init_flags_);
-    if (raw_.may_have_run) {
+    if (resent_) note_inheritance(*header, is_inherited || raw_.is_resent);
+    if (raw_.is_resent && !may_run_again(raw_)) {
         if (fail_request(fuse_session_fd(session_), header->unique))
             write_failed(raw_.written_handle);
         return;

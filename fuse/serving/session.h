@@ -37,6 +37,11 @@
 #include "fuse/serving/signalled_calls.h"
 #include "fuse/serving/working_directories.h"
 
+namespace lumeofs::client {
+class Journal;
+struct JournalContents;
+}  // namespace lumeofs::client
+
 namespace lumeofs::fusefs {
 
 class BulkCopies;
@@ -61,7 +66,7 @@ public:
     // Requires: it is unmounted, and none of its timers is due on a running loop.
     ~Session();
 
-    // --- session_start.cc; all but abort() and restore() are for the main thread
+    // --- session_start.cc; all but abort() and the two restores are for the main thread
     Status mount();  // through the guard
     void unmount();  // without a guard, it only ends the connection
     // Takes the kernel's connection out of a packet of the guard, and answers or replays its INIT.
@@ -70,8 +75,12 @@ public:
     Result<wire::SavedMountT> recover(OwnedFd ledger);
     // From now on the guard restarts this client, and no predecessor continues. False: it has died.
     bool announce();
-    void abort();  // the connection; thread-safe
+    void abort();          // the connection; thread-safe
+    void start_journal();  // announce() does that for a first client
+    // Before StateTransfer::resume(), which `restore_journal` follows.
     void restore(wire::SavedMountT& state);
+    void restore_journal();
+    bool replays_journal() const { return replays_journal_; }
     dev_t device() const { return device_; }
     bool is_successor() const { return is_successor_; }
     bool follows_crash() const { return follows_crash_; }
@@ -194,7 +203,7 @@ public:
     void answering(fuse_req_t req);
 
     // --- for LiveUpgrade
-    void dispatch(std::span<uint8_t> request);
+    void dispatch(std::span<uint8_t> request, bool is_inherited = false);
     size_t unrepeatable_requests() const;
     std::vector<Bytes> repeatable_requests() const;  // unanswered, oldest first
     bool has_walks() const { return telling_ && telling_->moved.has_walks(); }
@@ -218,6 +227,8 @@ private:
     void start_kernel_caches(Task done);
     void lead_second_try(const RequestPtr& request, InodeId directory, Task then);
     bool stops_at_barrier(View request);
+    bool may_run_again(const RawFacts& facts) const;
+    void note_inheritance(const fuse_in_header& request, bool is_inherited);
     void recover_request(Bytes request, wire::SavedMountT* state);
     void write_failed(client::HandleId handle);  // because a predecessor has crashed; 0: none
     void receive();
@@ -259,6 +270,13 @@ private:
     SharedMemory ledger_memory_;
     std::unique_ptr<client::CrashLedger> ledger_;
     std::unique_ptr<RequestJournal> journal_;  // with a ledger, unless the kernel resends requests
+    client::Journal* changes_ = nullptr;       // with a ledger; the mount owns it
+    std::shared_ptr<client::JournalContents> crashed_journal_;  // until restore()
+    // After a crash, until the first request that is not the predecessor's.
+    std::optional<std::set<client::RequestId>> resent_;
+    bool replays_journal_ = false;
+    Nanos recovered_at_ = 0;
+    Timer replay_timer_{loop_};
     std::optional<ThreadInspector> inspector_{std::in_place, loop_};
     Nanos alive_at_ = 0;  // of a crashed predecessor
     bool is_successor_ = false, follows_crash_ = false;

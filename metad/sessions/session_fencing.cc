@@ -84,10 +84,10 @@ void SessionFencing::end(SessionId id, const std::string& reason) {
 }
 
 // Of a session whose lease time is over, and that is not connected or does not obey: others go on
-// without it, and it may come back.
-void SessionFencing::lapse(SessionId id) {
+// without it, and it may come back. The successor of a crashed client asks for it.
+void SessionFencing::lapse(SessionId id, std::string_view cause) {
     if (proposed_.contains(id)) return;
-    LFS_LOG(warn, "session {} is not there: others go on without it", id.value);
+    LFS_LOG(warn, "session {} lapses: {}", id.value, cause);
     clients_.sessions.at(id).lapse = Lapse::wanted;
     clients_.sessions.at(id).attached = false;
     // In an empty volume, which may become a mirror, pending names are under the root's lease.

@@ -51,7 +51,7 @@ public:
     Nanos silence(Nanos last_heard) const;
 
     // --- lapses and ends
-    void lapse(SessionId id);
+    void lapse(SessionId id, std::string_view cause = "it does not respond");
     void come_back(SessionId id);  // ends the lapse
     void end(SessionId id, const std::string& reason);
     void go_on_ending(SessionId id);  // with each tick, until the session is gone

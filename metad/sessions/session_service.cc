@@ -322,6 +322,9 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     // Its writes from before a lapse must not land on those from now on [10], and a file that is
     // being taken from it is not its own any more.
     const auto row = leader_.state.session(id);
+    if (row && writer_name(*row).value == op.crashed_writer &&
+        !planted_bug("metad.crashed_writer_stays"))
+        fencing_.lapse(id, "its client has crashed, and is restarted");
     const bool lapsing = session.lapse == Lapse::wanted || fencing_.is_proposing(id) || !row ||
                          (row->lapsed != 0 && !clients_.chunkds.fence_in_force(row->fence_number));
     if (lapsing) {
@@ -429,6 +432,7 @@ void SessionService::end_attach(SessionId id,
     reply.logs_changes = leader_.state.logs_changes();
     session->writer = writer_name(*leader_.state.session(id));
     reply.writer = session->writer.value;
+    reply.fences_writers = true;
     if (session->exported) reply.exported = std::make_unique<wire::ExportT>(*session->exported);
     if (session->peer) reply.keys = leader_.passes.give(session->peer->hello(), nullptr);
     fill_nodes(leader_, clients_.chunkds, &reply);

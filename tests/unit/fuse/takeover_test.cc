@@ -60,27 +60,31 @@ TEST_CASE("the temporary file of overlayfs is created without a name") {
     CHECK(request.arguments.flags == (O_WRONLY | O_TMPFILE));
 }
 
-TEST_CASE("a resent change may have run, and a resent query is served") {
+TEST_CASE("a resent change keeps its name in the journal, and a query needs none") {
     RawRequest<fuse_open_in> request;
     for (const uint32_t opcode :
          {FUSE_WRITE, FUSE_MKDIR, FUSE_RENAME2, FUSE_SETATTR, FUSE_UNLINK}) {
-        CHECK(request.read(opcode, 2 | kResentBit).may_have_run);
-        CHECK_FALSE(request.read(opcode, 2).may_have_run);
+        const RawFacts first = request.read(opcode, 2),
+                       again = request.read(opcode, 2 | kResentBit);
+        CHECK((first.runs_once && first.id == 2 && !first.is_resent));
+        CHECK((again.runs_once && again.id == 2 && again.is_resent));
     }
-    for (const uint32_t opcode : {FUSE_READ, FUSE_LOOKUP, FUSE_OPEN, FUSE_FSYNC, FUSE_SETLKW})
-        CHECK_FALSE(request.read(opcode, 2 | kResentBit).may_have_run);
+    for (const uint32_t opcode : {FUSE_READ, FUSE_LOOKUP, FUSE_OPEN, FUSE_FSYNC, FUSE_SETLKW}) {
+        const RawFacts query = request.read(opcode, 2 | kResentBit);
+        CHECK((!query.runs_once && query.id == 0));
+    }
     request.arguments.flags = O_WRONLY | O_TRUNC;
-    CHECK(request.read(FUSE_OPEN, 2 | kResentBit).may_have_run);
+    CHECK(request.read(FUSE_OPEN, 2 | kResentBit).id == 2);
 }
 
 TEST_CASE("the acceptance of a loss is a change, and a barrier is not") {
     RawRequest<fuse_getxattr_in> request;
     std::strcpy(request.text, kAcceptLossAttribute);
     const RawFacts acceptance = request.read(FUSE_GETXATTR, 2 | kResentBit);
-    CHECK((acceptance.may_have_run && acceptance.has_author));
+    CHECK((acceptance.runs_once && acceptance.id == 0 && acceptance.has_author));
     std::strcpy(request.text, kSyncAttribute);
     const RawFacts barrier = request.read(FUSE_GETXATTR, 2 | kResentBit);
-    CHECK((!barrier.may_have_run && barrier.has_author));
+    CHECK((!barrier.runs_once && barrier.has_author));
     std::strcpy(request.text, kStatsAttribute);
     CHECK_FALSE(request.read(FUSE_GETXATTR, 2).has_author);
 }
