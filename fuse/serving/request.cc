@@ -172,7 +172,10 @@ void Request::attr(const client::Attr& attr) {
 namespace {
 
 void fill_info(Session& session, const client::Opened& opened, fuse_file_info* info) {
-    const bool may_map = (info->flags & O_ACCMODE) != O_WRONLY;
+    // The size of a generated file is unknown to the kernel, so it can never be mapped.
+    const auto seen = session.vfs().parts().meta().views.find(opened.attr.ino);
+    const bool is_generated = seen && seen->view == wire::kControlView;
+    const bool may_map = (info->flags & O_ACCMODE) != O_WRONLY && !is_generated;
     info->fh = opened.handle;
     const bool direct = opened.direct_io || opened.written_past;
     info->direct_io = direct && (session.maps_direct() || !may_map) ? 1 : 0;

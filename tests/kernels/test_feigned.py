@@ -45,6 +45,7 @@ def test_conformance(mount, kernel):
     first, second = mount(kernel), mount(kernel)
     assert_feigned(kernel, first)
     assert_feigned(kernel, second)
+    sh(f"cat {first.path}/.lumeofs/mount", sees="session")
     assert subprocess.call([f"{TOP}/tests/posix/run", "--ci", "--second", second.path, first.path,
                             *CONFORMANCE[kernel]]) == 0
 
