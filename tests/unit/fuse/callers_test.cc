@@ -29,6 +29,12 @@ TEST_CASE("a program that runs is not dying; of one that is gone nothing is know
     CHECK(is_dying(0));
 }
 
+TEST_CASE("a kernel thread is told from a program") {
+    CHECK_FALSE(is_kernel_thread(getpid()));
+    CHECK_FALSE(is_kernel_thread(1));  // it may have no process group either
+    CHECK(is_kernel_thread(2) == (command_of(2) == "kthreadd"));
+}
+
 TEST_CASE("questions that the loop asks about any process open no file that an execve locks") {
     const pid_t pid = getpid();
     const int events = inotify_init1(IN_NONBLOCK);

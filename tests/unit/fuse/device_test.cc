@@ -92,6 +92,34 @@ TEST_CASE("the journal holds exactly the unanswered requests, oldest first") {
     }
 }
 
+TEST_CASE("a journal with large slots keeps long requests whole") {
+    constexpr size_t kAll = RequestJournal::kBytes + RequestJournal::kLargeBytes;
+    const SharedMemory memory = std::move(*SharedMemory::create("test", kAll));
+    SharedMemory own = std::move(*SharedMemory::map(OwnedFd::copy_of(memory.fd())));
+    const MutableView large = own.bytes().subspan(RequestJournal::kBytes);
+    RequestJournal journal(std::move(own), large);
+    Device device;
+    Prng random(1);
+    std::map<uint64_t, Bytes> waiting;
+    for (uint64_t unique = 1; unique < 200; ++unique) {
+        const Bytes request = request_of(FUSE_WRITE, unique, 40 + random.below(1 + unique * 50));
+        Bytes got(16'384);
+        REQUIRE(write(device.ends[1], request.data(), request.size()) == std::ssize(request));
+        REQUIRE(journal.receive(device.ends[0], got) == std::ssize(request));
+        got.resize(request.size());
+        CHECK(got == request);
+        waiting[unique] = request;
+        const uint64_t answered = 1 + random.below(unique);
+        journal.answered(answered);
+        waiting.erase(answered);
+        std::vector<Bytes> expected;
+        expected.reserve(waiting.size());
+        for (const auto& entry : waiting) expected.push_back(entry.second);
+        const View all = memory.bytes();
+        REQUIRE(*RequestJournal::read(all, all.subspan(RequestJournal::kBytes)) == expected);
+    }
+}
+
 TEST_CASE("a full journal still passes requests on, but refuses a restart") {
     JournaledDevice device;
     for (uint64_t unique = 2; unique <= RequestJournal::kSlots; ++unique) {
