@@ -14,10 +14,11 @@ import time
 from pathlib import Path
 
 import pytest
+from journals import kill_plainly, kill_with_damaged_journal
 from lab import BUILD, sh, until
 
-RESENDS = tuple(map(int, os.uname().release.split(".")[:2])) >= (6, 9)
 CONTENT = b"c" * 8192
+with_each_kill = pytest.mark.parametrize("kill", [kill_plainly, kill_with_damaged_journal])
 
 
 @contextlib.contextmanager
@@ -34,12 +35,12 @@ def await_earlier_requests(client):
     os.getxattr(client.path, "system.lumeofs.stats")
 
 
-def crash(client):
+def crash(client, kill=kill_plainly):
     restarts = client.log.read_text().count("and is restarted")
     for stat in Path("/proc").glob("[0-9]*/stat"):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
             if int(stat.read_bytes().rsplit(b")", 1)[1].split()[1]) == client.process.pid:
-                os.kill(int(stat.parent.name), signal.SIGKILL)
+                kill(int(stat.parent.name))
     until(lambda: client.process.poll() is not None or
           client.log.read_text().count("and is restarted") > restarts)
     await_earlier_requests(client)
@@ -70,6 +71,7 @@ def test_a_lock_waiter_survives_an_upgrade_and_crashes(mount, kernel):
         waiter = blocked(client, fcntl.flock, wanted, fcntl.LOCK_EX)
         sh(f"{BUILD}/bin/lumeofs upgrade mount {client.path}")
         crash(client)
+        crash(client, kill_with_damaged_journal)
         crash(client)
         assert not waiter.done()
         fcntl.flock(held, fcntl.LOCK_UN)
@@ -96,13 +98,14 @@ def test_a_renamed_snapshot_directory_survives_upgrades_and_crashes(mount, kerne
     sh(f"{upgrade} --options snapdir=.new")
     check(".new", "d")
     assert not (client.path / ".old").exists()
-    crash(client)
+    crash(client, kill_with_damaged_journal)
     check(".new", "e")
     sh(f"rmdir {client.path}/.new/first")
 
 
 @pytest.mark.parametrize("kernel", ["running", "6.1"])
-def test_queries_continue_and_changes_fail_and_no_page_is_lost_silently(mount, kernel):
+@with_each_kill
+def test_queries_and_pages_continue_and_changes_need_the_journal(mount, kernel, kill):
     client = mount(kernel)
     metad = int(Path(os.environ["STATE"], "metad1.pid").read_text().split()[0])
     read, changed, mapped = (open_synced(client.path / name) for name in ("r", "c", "m"))
@@ -112,36 +115,48 @@ def test_queries_continue_and_changes_fail_and_no_page_is_lost_silently(mount, k
             os.posix_fadvise(read.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
             mapping[0] = ord("m")
             with stopped(metad):
-                crash(client)  # the next client has no leases, so all requests wait
+                crash(client, kill)  # the next client cannot attach, so all requests wait
                 query = blocked(client, os.pread, read.fileno(), 9000, 0)
                 change = blocked(client, os.utime, changed.fileno(), (1, 1))
                 write_back = blocked(client, os.fsync, mapped)
-                crash(client)
-            error = write_back.exception(170)
-        with contextlib.suppress(OSError):
-            mapped.close()
+                crash(client, kill)
+            write_back.result(170)
+        mapped.close()
         assert query.result(170) == CONTENT
-        assert change.exception(170).errno == errno.EIO
-    if kernel == "running" and RESENDS:
-        assert not error and (client.path / "m").read_bytes() == b"m" + CONTENT[1:]
-        return
-    assert error.errno == errno.EIO
-    with pytest.raises(OSError, match=os.strerror(errno.EIO)):
-        (client.path / "m").read_bytes()
-    sh(f"{BUILD}/bin/lumeofs sync {client.path}", "were lost", 1)
-    assert until(lambda: sh(f"cat {client.path}/m")) == CONTENT.decode()
+        if kill is kill_plainly:
+            change.result(170)
+            assert os.fstat(changed.fileno()).st_mtime == 1
+        else:
+            assert change.exception(170).errno == errno.EIO
+    assert (mount(kernel).path / "m").read_bytes() == b"m" + CONTENT[1:]
+
+
+def crash_under_write(client, flags, kill):
+    """Returns a file with unsynced data, and the future of a further write."""
+    metad = int(Path(os.environ["STATE"], "metad1.pid").read_text().split()[0])
+    file = os.open(client.path / "new", os.O_WRONLY | os.O_CREAT | flags)
+    os.write(file, CONTENT)
+    with stopped(metad):
+        write = blocked(client, os.pwritev, file, [CONTENT], len(CONTENT), os.RWF_SYNC)
+        crash(client, kill)
+    return file, write
+
+
+@pytest.mark.parametrize("kernel", ["running", "6.1"])
+def test_an_append_in_progress_takes_effect_once(mount, kernel):
+    client = mount(kernel)
+    file, write = crash_under_write(client, os.O_APPEND, kill_plainly)
+    assert write.result(170) == len(CONTENT)
+    os.close(file)
+    assert (mount(kernel).path / "new").read_bytes() == 2 * CONTENT
+    sh(f"{BUILD}/bin/lumeofs sync {client.path}")
 
 
 @pytest.mark.parametrize("kernel", ["running", "6.1"])
 def test_a_write_that_the_restart_fails_reports_the_loss(mount, kernel):
     client = mount(kernel)
-    metad = int(Path(os.environ["STATE"], "metad1.pid").read_text().split()[0])
     (client.path / "old").touch()
-    file = os.open(client.path / "new", os.O_WRONLY | os.O_CREAT)
-    os.write(file, CONTENT)
-    with stopped(metad):
-        write = blocked(client, os.pwritev, file, [CONTENT], len(CONTENT), os.RWF_SYNC)
-        crash(client)
+    file, write = crash_under_write(client, 0, kill_with_damaged_journal)
     assert write.exception(170).errno == errno.EIO
     with pytest.raises(OSError, match=os.strerror(errno.EIO)):
         os.close(file)

@@ -72,7 +72,7 @@ class Load:
             operation = "create"
         else:
             operation = next(self.operations)
-        with machine.in_use(changes=True), acting_as(user.uid):
+        with machine.in_use(), acting_as(user.uid):
             if getattr(self, operation)(machine) is not False:
                 user.counts[operation] += 1
         # The other changes stay unread for now: a reader would make their host flush them.

@@ -90,7 +90,6 @@ class Machine(Host):
         for daemon in self.metad, self.chunkd:
             daemon.command = (*self.with_hostname(), *daemon.command)
         self.is_up, self.failures = False, 0
-        self.kill_phase = 0  # odd from the kill of the client until its successor serves
 
     def add_clients(self):
         key = self.site.create_key(self.name, "--root")
@@ -118,10 +117,8 @@ class Machine(Host):
         return mount
 
     def kill_client(self):
-        self.kill_phase += 1
         os.kill(self.mount.client, signal.SIGKILL)
         self.mount.await_new_client()
-        self.kill_phase += 1
         self.site.faults += 1
 
     def remove_remains(self):
@@ -144,11 +141,10 @@ class Machine(Host):
         self.chunkd.start()
 
     @contextmanager
-    def in_use(self, changes=False):
+    def in_use(self):
         """Excuses an error only if this host has lost power, or if its gateway has given up
-        waiting for another one that has. A kill of its client excuses the EIO of a change.
-        Wrong data is never excused."""
-        failures, kill_phase, began = self.failures, self.kill_phase, time.monotonic()
+        waiting for another one that has. Wrong data is never excused."""
+        failures, began = self.failures, time.monotonic()
         if not self.is_up:
             raise Interrupted
         try:
@@ -156,9 +152,7 @@ class Machine(Host):
         except (OSError, http.client.HTTPException, AssertionError) as error:
             timed_out = ("ServiceUnavailable" in str(error)
                          or isinstance(error, http.client.IncompleteRead))
-            was_killed = (changes and (kill_phase % 2 or self.kill_phase != kill_phase)
-                          and "Input/output error" in str(error))
-            if was_killed or self.failures != failures or (
+            if self.failures != failures or (
                     timed_out and began < self.site.failed_at + FENCED_SECONDS):
                 raise Interrupted from error
             raise

@@ -12,7 +12,7 @@ from gateways import create_access_key
 from lab import sh
 from machines import HttpsClient, Interrupted
 from states import UNPACKING, Change, data_of, differences, expect, read_tree
-from tests.support.cluster.processes import LIBC, opened
+from tests.support.cluster.processes import LIBC
 
 AUDITOR = 2000  # can read the users' files only through their default ACLs
 QUOTA_BYTES = 1 << 30  # the default of users
@@ -116,32 +116,15 @@ class User:
                {name: f"has the size {found.get(name)} instead of {sizes.get(name)}"
                 for name, _ in found.items() ^ sizes.items()})
 
-    def accept_loss(self, machine, change):
-        """A killed client fences the authors of the changes that it has lost. It also fails the
-        next fsync of this thread and of each file concerned, but only once."""
-        with machine.in_use(changes=True):
-            done = self.run("sync", "--accept-loss", self.home(machine))
-            assert done.returncode == 0, done.stderr
-            self.counts["losses accepted"] += "accepted" in done.stdout
-            changed = change.before.items() ^ change.after.items()
-            for name in {".", *(path.split("/")[0] for path, _ in changed)}:
-                with suppress(FileNotFoundError), opened(self.home(machine) / name) as descriptor:
-                    with suppress(OSError):
-                        os.fsync(descriptor)
-                    os.fsync(descriptor)
-
     def settle(self):
         """Verifies the outcome of an interrupted change, and removes its partial results."""
         while change := self.pending:
             self.site.wait_until_fenced()
             machine = self.site.pick(self.dice)
             with suppress(Interrupted):
-                for one in self.site.machines:
-                    if one.is_up and one.kill_phase:
-                        self.accept_loss(one, change)
                 reading = self.read_all(machine)
                 expect(f"{self.name} after an interruption", change.violations(reading))
-                with machine.in_use(changes=True), acting_as(self.uid):
+                with machine.in_use(), acting_as(self.uid):
                     self._clean_up(machine, change, reading)
                 is_applied = not differences(self.read_all(machine), change.after)
                 self.commit(change.after if is_applied else change.before)

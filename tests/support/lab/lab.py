@@ -274,6 +274,14 @@ class Lab:
             sh("lumeofs token create --name lab --root | lumeofs join -")
         sh("lumeofs-fuse $LUMEOFS_METADS mnt -o log_file=/var/log/lumeofs/mount.log")
 
+    def up_in_memory(self):
+        """With three chunkds, for a suite in which no server fails."""
+        sh("""for disk in {master,datanode}-{1..3}; do
+                  mkdir $disk; mount -t tmpfs -o size=4G,mode=700 $disk $disk; done""")
+        for number in 1, 2, 3:
+            self.configure(f"datanode-{number}", wal_max_size=64 << 20)
+        self.up(3)
+
     def chunkds(self):
         return sorted(name for name in self.running if name.startswith("datanode"))
 

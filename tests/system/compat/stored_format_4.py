@@ -2,10 +2,11 @@
 """The features of format 4 in a stored cluster: how they are stored, and the check of each."""
 import json
 import os
-import signal
 import subprocess
 import urllib.request
+from contextlib import suppress
 
+from journals import kill_with_damaged_journal
 from lab import sh, until
 from stored_cluster import CLUSTER, METADS, MOUNT, cli, query, sample_data
 from stored_format_3 import S3_PORT, s3_client
@@ -25,13 +26,14 @@ def store_loss_mark():
                 if one["mount"] == os.path.abspath("mnt"))
     file = os.open("mnt/marked", os.O_WRONLY)
     os.write(file, b"lost")
-    os.kill(client, signal.SIGKILL)
+    with suppress(LookupError):  # up to 0.4.0 there is none, and any kill loses the overwrite
+        kill_with_damaged_journal(client)
     until(lambda: "/marked" in cli("status", status=None))
     try:
         os.close(file)
     except OSError:
         pass  # the report of the loss
-    sh("lumeofs sync --accept-loss mnt; umount mnt")
+    sh("lumeofs sync --accept-loss mnt; rm -rf mnt/lost+found-0; umount mnt")
     guard.wait()
     cli(f"client evict {session}")  # or the next leader would wait for it
 

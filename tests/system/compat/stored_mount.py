@@ -146,8 +146,11 @@ class Successor:
     def read(self, name, opcode=FUSE_READ):
         return self.request(opcode, name, "QI12xI4x", 0, 1 << 16, OPEN_FILES[name])
 
-    def append(self, name, offset, data):
+    def write(self, name, offset, data):
         self.request(FUSE_WRITE, name, "QI12xI4x", offset, len(data), OPEN_FILES[name], data=data)
+
+    def append(self, name, offset, data):
+        self.write(name, offset, data)
         self.request(FUSE_FSYNC, name, "8x")
 
     def unlock(self, name):
@@ -164,6 +167,11 @@ def is_locked(lock):
     return False
 
 
+def session_of_mount():
+    return {one["mount"]: int(one["id"])
+            for one in stored_cluster.query("client list")["items"]}[str(HANDED)]
+
+
 def take_over(release):
     stored_cluster.unpack(release, "handover")
     # The client starts first, so that the recorded session is attached before it expires.
@@ -174,9 +182,7 @@ def take_over(release):
     ledger = client.expect("serving").descriptor("state")
     client.replay("done")
 
-    sessions = {one["mount"]: int(one["id"])
-                for one in stored_cluster.query("client list")["items"]}
-    assert sessions[str(HANDED)] == client.known["session"], sessions
+    assert session_of_mount() == client.known["session"]
     for name in ("plain", "unlinked", "tree/.snap/first/past"):
         assert client.read(name) == contents(name), name
     assert b"present" in client.read("tree", FUSE_READDIR)
@@ -189,12 +195,16 @@ def take_over(release):
     client.reply_to(client.known["waiter"])
 
     # The release's guard restarts this build, with the ledger that this build wrote.
+    before += b"after"
+    client.write("appended", len(before), b"unsynced")
     os.kill(client.pid, signal.SIGKILL)
     os.waitpid(client.pid, 0)
     client = Successor("start_after_crash", ledger)
     client.expect("serving")
     client.replay("done")
     assert client.read("plain") == contents("plain")
+    assert (MOUNT / "appended").read_bytes() == before + b"unsynced"
+    assert session_of_mount() == client.known["session"] and is_locked(fcntl.lockf)
     os.kill(client.pid, signal.SIGKILL)
     os.waitpid(client.pid, 0)
     stored_cluster.stop()

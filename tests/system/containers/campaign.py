@@ -85,10 +85,11 @@ def kills_under_container(count):
         recoveries.append(time.monotonic() - began)
     Path("mnt/volume/stop").touch()
     assert container.wait(60) == 0
-    for number in map(int, durable()):
+    assert Path("writer.errors").read_text() == "", Path("writer.errors").read_text()
+    for number in range(1, int(durable()[-1]) + 1):
         expected = "".join(f"{line}\n" for line in range(number, 20_001))
         assert Path(f"mnt/volume/f{number}").read_text() == expected, number
-    assert sh("umount --internal-only killed") == "" and mount.guard.wait(60) in (0, 1)
+    mount.unmount()
     figure("restart_median_s", statistics.median(recoveries))
     figure("restart_longest_s", max(recoveries))
 

@@ -1,14 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A crashed client is restarted, and nothing is lost silently."""
+"""A crashed client is restarted. With its journal nothing is lost, and without it not silently."""
 import errno
 import fcntl
+import glob
 import mmap
 import os
 import signal
 import subprocess
 import sys
+from contextlib import nullcontext
 from pathlib import Path
 
+from journals import kill_plainly, kill_with_damaged_journal
 from lab import sh, until
 from mounts import Mount, children_of, fails_with, is_mounted, mount_in_pod, synced
 
@@ -59,7 +62,8 @@ def waits_in_fuse(process):
     return "request_wait" in Path(f"/proc/{process.pid}/wchan").read_text()
 
 
-def losses(lab):
+def busy_mount(lab, kill):
+    """Kills a client with open files, locks and changes that the cluster lacks."""
     mount = Mount("crashing")
     sh("""mkdir -p crashing/c/{old,cwd} bound; echo past >crashing/c/old/file
           mkdir crashing/c/old/.snap/first; mount --bind crashing/c bound""")
@@ -78,7 +82,7 @@ def losses(lab):
     assert bystander.stdout.readline() == b"open\n"
     sh("lumeofs sync crashing")
     mapping[0] = ord("m")  # only the kernel has it
-    client = mount.client()
+    client, session = mount.client(), mount.session()
     # Idle leases are returned, so those that must serve without the metads are taken last.
     dirty = synced("bound/dirty", b"synced")
     os.mkdir("bound/names")  # private
@@ -93,10 +97,11 @@ def losses(lab):
     closed = os.open("closed", os.O_WRONLY | os.O_CREAT, dir_fd=names)
     os.write(closed, b"not synced")
     os.close(closed)
-    os.kill(client, signal.SIGKILL)
+    kill(client)
     signal_metads(lab, signal.SIGCONT)
 
-    with fails_with(errno.EIO):
+    keeps_journal = kill is kill_plainly
+    with nullcontext() if keeps_journal else fails_with(errno.EIO):
         os.fsync(dirty)
     assert os.pread(unlinked, 200_000, 0) == b"u" * 100_000
     assert os.pread(clean, 3, 0) == b"mcc"
@@ -104,12 +109,38 @@ def losses(lab):
     os.fsync(clean)
     assert Path("mnt/c/clean").read_bytes()[:3] == b"mwc"
     assert os.listdir(past) == ["file"] and os.listdir(cwd) == []
+    assert {"first", "second"} <= set(os.listdir("mnt/c/names"))
+    assert Path("mnt/c/rewritten").read_bytes() == b"n" * 100_000
+    assert (mount.session() == session) == keeps_journal
+    (check_nothing_is_lost if keeps_journal else check_losses)(lab, dirty, names, holder)
+    bystander.communicate(b"\n", timeout=60)
+    assert bystander.returncode == 0
+    mapping.close()
+    for file in (clean, unlinked, past, names, cwd):
+        os.close(file)
+    with nullcontext() if keeps_journal else fails_with(errno.EIO):
+        os.close(dirty)
+    sh("umount --internal-only bound")
+    return mount
+
+
+def check_nothing_is_lost(lab, dirty, names, holder):
+    os.write(dirty, b" yet")
+    os.fsync(names)
+    assert Path("mnt/c/dirty").read_bytes() == b"synced and not yet"
+    assert Path("mnt/c/names/closed").read_bytes() == b"not synced"
+    sh("lumeofs sync crashing; mkdir bound/later; rm bound/rewritten", r"\A\Z")
+    assert "CHANGES_LOST" not in lab.problems() and not glob.glob("mnt/lost+found-*")
+    sh("flock --nonblock mnt/c/lock true", status=1)
+    holder.communicate(b"\n", timeout=60)
+    assert holder.returncode == 0 and os.path.exists("mnt/c/unguarded")
+
+
+def check_losses(lab, dirty, names, holder):
     for call in (lambda: os.write(dirty, b"more"), lambda: os.pread(dirty, 1, 0),
                  lambda: os.fsync(names)):
         with fails_with(errno.EIO):
             call()
-    assert {"first", "second"} <= set(os.listdir("mnt/c/names"))
-    assert Path("mnt/c/rewritten").read_bytes() == b"n" * 100_000
     sh("lumeofs sync crashing", "were lost", 1)
     until(lambda: "CHANGES_LOST" in lab.problems())
     # No call could report the loss of the closed file, so its author is fenced.
@@ -119,23 +150,18 @@ def losses(lab):
             call()
     sh("lumeofs sync --accept-loss crashing; mkdir bound/later; rm bound/rewritten")
     assert Path("bound/dirty").read_bytes().startswith(b"synced")
+    # The journal's records are intact, although its sum is wrong.
+    for unwritten in " and not", "not synced":
+        until(lambda: sh(f"grep -r '{unwritten}' mnt/lost+found-*"))
     # After an election, locks wait about a minute for the sessions of the killed clients.
     sh("timeout 170 flock mnt/c/lock true")
-    bystander.communicate(b"\n", timeout=60)
-    assert bystander.returncode == 0
     holder.communicate(b"\n", timeout=60)
     assert holder.returncode == errno.EIO and not os.path.exists("mnt/c/unguarded")
-    mapping.close()
-    for file in (clean, unlinked, past, names, cwd):
-        os.close(file)
-    with fails_with(errno.EIO):
-        os.close(dirty)
-    sh("umount --internal-only bound")
-    return mount
 
 
-def once_only(lab, mount):
-    """An append whose answer was lost fails, and is in the file at most once."""
+def once_only(lab, mount, kill):
+    """An append whose answer was lost is in the file once. Without the journal it fails, and is in
+    the file at most once."""
     os.close(synced("crashing/c/journal", b""))
     append = """import os
 file = os.open("crashing/c/journal", os.O_WRONLY | os.O_APPEND | os.O_SYNC)
@@ -153,12 +179,26 @@ print(flush=True); input(); os.write(file, b"record")"""
         writer.stdin.flush()
         until(lambda: waits_in_fuse(writer))
         os.getxattr("crashing", "system.lumeofs.stats")  # the client has read the write by now
-        os.kill(client, signal.SIGKILL)
+        kill(client)
         signal_metads(lab, signal.SIGCONT)
-        assert b"Errno 5" in writer.communicate(timeout=60)[1]
+        said = writer.communicate(timeout=60)[1]
+        assert writer.returncode == 0 if kill is kill_plainly else b"Errno 5" in said, said
         assert waiter.poll() is None
     assert waiter.wait(170) == 0
-    assert Path("mnt/c/journal").read_bytes() in (b"", b"record")
+    found = Path("mnt/c/journal").read_bytes()
+    assert found == b"record" or (found == b"" and kill is not kill_plainly), found
+
+
+def fatal_signals():
+    """The second one in a row may be the journal's fault. SIGKILL does not count."""
+    mount = Mount("faulty")
+    session = mount.session()
+    for how in signal.SIGSEGV, signal.SIGKILL, signal.SIGABRT:
+        assert mount.session() == session
+        mount.kill_client(how)
+        sh(f"mkdir faulty/{how.name}; lumeofs sync faulty")
+    assert mount.session() != session
+    mount.unmount()
 
 
 def is_disconnected(mount):
@@ -199,8 +239,8 @@ def no_restart():
         assert not children_of(mount.guard.pid)
 
 
-def lost_stores():
-    """U6: only a program whose stores were meant for the file is stopped."""
+def stores(kill):
+    """U6: only a program whose stores were meant for the file, and are lost, is stopped."""
     mount = Mount("mapped")
     programs = []
     for access in (mmap.ACCESS_WRITE, mmap.ACCESS_READ, mmap.ACCESS_COPY):
@@ -208,10 +248,15 @@ def lost_stores():
         programs.append(subprocess.Popen([sys.executable, "-c", COMMITTER, path, str(access)],
                                          stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         assert programs[-1].stdout.readline() == b"stored\n"
-    mount.kill_client()
+    kill(mount.client())
     ends = [(one.communicate(b"\n", 120)[0], one.returncode) for one in programs]
-    assert ends == [(b"", -signal.SIGKILL), (b"committed\n", 0), (b"committed\n", 0)], ends
-    sh("umount --internal-only mapped")
+    committed = b"committed\n", 0
+    if kill is kill_plainly:
+        assert ends == [committed] * 3, ends
+        assert Path(f"mnt/index{mmap.ACCESS_WRITE}").read_bytes()[0] == 1
+    else:
+        assert ends == [(b"", -signal.SIGKILL), committed, committed], ends
+    sh("umount --internal-only mapped; rm mnt/index?")
     mount.guard.wait(60)
 
 
@@ -226,7 +271,7 @@ def lost_stores_of_unknown_process():
         assert programs[-1].stdout.readline() == b"stored\n"
     assert Path("mnt/unseen2").read_bytes()[0] == 1  # now only the ledger knows of its store
     guard = int(sh(f"pgrep --parent {mount.guard.pid}"))  # below unshare
-    os.kill(children_of(guard)[0], signal.SIGKILL)
+    kill_with_damaged_journal(children_of(guard)[0])
     reader, *writers = programs
     assert reader.communicate(b"\n", 120)[0] == b"committed\n"
     for writer in writers:
@@ -240,11 +285,21 @@ def lost_stores_of_unknown_process():
 
 
 def crash(lab, _):
-    lost_stores()
+    stores(kill_plainly)
+    mount = busy_mount(lab, kill_plainly)
+    once_only(lab, mount, kill_plainly)
+    sh("rmdir crashing/c/old/.snap/first; rm -r crashing/c")
+    mount.unmount()
+    return "changes, open files and locks continue"
+
+
+def crash_without_journal(lab, _):
+    stores(kill_with_damaged_journal)
     lost_stores_of_unknown_process()
     no_restart()
-    mount = losses(lab)
-    once_only(lab, mount)
+    fatal_signals()
+    mount = busy_mount(lab, kill_with_damaged_journal)
+    once_only(lab, mount, kill_with_damaged_journal)
     mount.upgrade()
     giving_up(mount)
     return "losses are reported, and the rest continues"

@@ -3,12 +3,13 @@
 import errno
 import json
 import os
-import select
+import re
 import signal
 import subprocess
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from journals import kill_with_damaged_journal
 from lab import BUILD, sh, until
 
 FUSE = f"{BUILD}/bin/lumeofs-fuse"
@@ -39,14 +40,6 @@ def children_of(pid):
             if name.endswith(b"(lumeofs-fuse") and int(rest.split()[1]) == pid:
                 children.append(int(path.name))
     return children
-
-
-def kill(pid, how=signal.SIGKILL):
-    """Returns when the process has ended."""
-    process = os.pidfd_open(pid)
-    signal.pidfd_send_signal(process, how)
-    assert select.select([process], [], [], 60)[0]
-    os.close(process)
 
 
 def is_mounted(path):
@@ -90,6 +83,13 @@ class Mount:
     def kill_client(self, how=signal.SIGKILL):
         os.kill(victim := self.client(), how)
         until(lambda: victim not in self.clients())
+
+    def kill_client_with_damaged_journal(self):
+        kill_with_damaged_journal(victim := self.client())
+        until(lambda: victim not in self.clients())
+
+    def session(self):
+        return re.search(r"session (\d+)", Path(self.path, ".lumeofs/mount").read_text())[1]
 
     def upgrade(self, options=""):
         """Returns the pause in milliseconds."""

@@ -29,28 +29,28 @@ def restored(*_):
     return "after rmdir and after rename"
 
 
-def restored_around_crashes(*_):
-    mount = Mount("crashing")
-    top = os.path.abspath("crashing/crashes")
+def restore_around(crash):
+    mount, home = Mount("crashing"), crash.__name__
+    top = os.path.abspath(f"crashing/{home}")
     names = "early", "late", "during", "after"
     for name in names:
         sh(f"mkdir -p {top}/{name}; echo data >{top}/{name}/file")
-    sh(f"lumeofs trash time /crashes 1h; lumeofs sync {top}")
+    sh(f"lumeofs trash time /{home} 1h; lumeofs sync {top}")
     old = [os.open(f"{top}/{name}", os.O_PATH) for name in names]
     sh(f"""cd {top}; rm -r early late during/file; lumeofs sync .
-           lumeofs trash restore /crashes/early""")
+           lumeofs trash restore /{home}/early""")
     new = [os.open(f"{top}/early", os.O_PATH)]
     parent = os.open(top, os.O_PATH)
     os.stat("during", dir_fd=parent)
-    mount.kill_client()
+    crash(mount)
     os.rmdir("during", dir_fd=parent)  # by a name that the kernel may still have cached
     sh(f"rm -r {top}/after; lumeofs sync {top}")
     for name in names[1:]:
-        sh(f"lumeofs trash restore /crashes/{name}/file")
+        sh(f"lumeofs trash restore /{home}/{name}/file")
         new.append(os.open(f"{top}/{name}", os.O_PATH))
 
     def check():
-        sh(f"touch mnt/crashes/* mnt/crashes/$RANDOM; ls -lR {top}")
+        sh(f"touch mnt/{home}/* mnt/{home}/$RANDOM; ls -lR {top}")
         for name, directory in zip(names, new):
             assert os.listdir(f"{top}/{name}") == ["file"], name
             assert os.stat("file", dir_fd=directory).st_size == 5, name
@@ -59,9 +59,14 @@ def restored_around_crashes(*_):
     for descriptor in old:  # the kernel returns lookups that the new client has not counted
         os.close(descriptor)
     check()
-    mount.kill_client()
+    crash(mount)
     check()
     for descriptor in parent, *new:
         os.close(descriptor)
     mount.unmount()
+
+
+def restored_around_crashes(*_):
+    restore_around(Mount.kill_client)
+    restore_around(Mount.kill_client_with_damaged_journal)
     return "removed before, during and after a restart"

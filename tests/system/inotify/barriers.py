@@ -8,11 +8,13 @@ import subprocess
 import sys
 import threading
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
 from events import late, preloaded
 from hosts import KEY, NUMBERS, catch_up, changes_by_watcher, new_directory, watching
+from journals import kill_plainly, kill_with_damaged_journal
 from lab import TOP, Lab, sh, until
 from mounts import FUSE, Mount, children_of, is_mounted
 from watcher import Watcher
@@ -60,13 +62,18 @@ def identity(_: Lab) -> None:
 
 def stray_thread(_: Lab) -> None:
     """The first barrier alone: the thread calls after the restart, without the identity."""
+    for kill in kill_plainly, kill_with_damaged_journal:
+        call_after_restarts(kill)
+
+
+def call_after_restarts(kill: Callable[[int], None]) -> None:
     with watching(before=preloaded()) as (mount, there):
         hold_removal(there)
         os.mkdir("marks/anonymous")
         crashed, successor = crash_beside_held_call(mount)
         # The mark passes from ledger to ledger.
         time.sleep(0.6)  # the guard gives up on clients that die at once
-        os.kill(successor, signal.SIGKILL)
+        kill(successor)
         until(lambda: set(mount.clients()) - {crashed, successor})
         os.statvfs(mount.path)
         error = release_call()

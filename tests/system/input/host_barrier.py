@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 
+from journals import kill_plainly, kill_with_damaged_journal
 from lab import sh, until
 
 DESTROYERS = ("rm -r /doomed", "rm /doomed/f", "upload /etc/passwd /doomed/f",
@@ -38,8 +39,12 @@ def buffered_write(path):
 
 def host_barrier():
     with second_mount() as (guard, client):
+        with buffered_write("second/kept"):
+            kill_plainly(client())
+            sh("lumeofs upload /etc/passwd /doomed/f; lumeofs cat /kept", "^old$")
+
         with buffered_write("second/lost"):
-            os.kill(client(), signal.SIGKILL)
+            kill_with_damaged_journal(client())
             for command in DESTROYERS:
                 sh("lumeofs " + command, "(?s)nothing was deleted.*--accept-loss /.*second", 1)
         sh("lumeofs upload /etc/passwd /doomed/new; lumeofs sync --accept-loss second")

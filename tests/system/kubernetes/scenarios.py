@@ -86,7 +86,8 @@ def kills(lab, options):
     driver.wait_for_guard()
     writer.continues()
     kube.kill(driver.pids_of("guard"))
-    writer.ends_with("EIO")  # it had a lock
+    writer.continues()
+    writer.stop()
     pod.sh("echo new >/part/f; cat /data/part/f", "new")
     driver.wait_for_guard()
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Databases recover from a restart of their mount's client without any help."""
+"""Databases recover without any help from a restart of their client that has lost changes."""
 import glob
 import os
 import re
@@ -7,8 +7,9 @@ import subprocess
 from pathlib import Path
 
 from authors import Author
+from journals import kill_with_damaged_journal
 from lab import sh, until
-from mounts import Mount, kill
+from mounts import Mount
 
 SPILLER = """/usr/bin/python3 -IS -c 'import sqlite3
 database = sqlite3.connect("db", isolation_level=None)
@@ -28,7 +29,7 @@ CHECKPOINTER = """psql -Atc "select pid from pg_stat_activity
 NOBODY = 65_534
 
 
-def sqlite(*_):
+def sqlite(_):
     """The small cache spills the transaction into the database, so the journal must undo it."""
     mount, service = Mount("sqlite", "sole_writer"), Author(60_006, "sqlite").log_in()
     sh("install -d -m 777 sqlite/sqlite; lumeofs sync sqlite")
@@ -36,7 +37,7 @@ def sqlite(*_):
                insert into paid select zeroblob(9000) from generate_series(1, 30)'""")
     client, program = mount.client(), service.start("sqlite/sqlite", SPILLER)
     assert program.stdout.readline() == "ready\n"
-    kill(client)
+    kill_with_damaged_journal(client)
     said = program.communicate("\n", 180)[0]
     assert (program.returncode, said) == (0, "disk I/O error\n"), said
     assert os.listdir("mnt/sqlite") == ["db"] and not service.is_fenced(mount)
@@ -57,7 +58,7 @@ def kill_under_load(mount):
     bench = subprocess.Popen(["pgbench", "-n", "-c2", "-T6", "-R100"], text=True,
                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     until(lambda: transactions() >= before + 100)
-    mount.kill_client()
+    mount.kill_client_with_damaged_journal()
     said = bench.communicate(timeout=180)[0]
     confirmed = int(re.search(r"actually processed: (\d+)", said)[1])
     assert until(transactions, 180) >= before + confirmed
@@ -72,7 +73,7 @@ def recycles_wal(data):
     assert not os.path.exists(oldest)
 
 
-def postgres(*_):
+def postgres(_):
     os.environ["PATH"] = ":".join(glob.glob("/usr/lib/postgresql/*/bin") + [os.environ["PATH"]])
     os.environ.update(PGHOST="127.0.0.1", PGUSER="nobody", PGDATABASE="postgres")
     service, data = Author(NOBODY, "postgres"), os.path.abspath("postgres/pg")

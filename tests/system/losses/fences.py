@@ -6,9 +6,10 @@ import signal
 from pathlib import Path
 
 from authors import FENCED, Author
-from jobs import NEW, OLD, Replace, python, replacement
+from causes import lost_lock
+from jobs import NEW, OLD, PRODUCER, Replace, python, replacement
 from lab import sh, until
-from mounts import Mount, kill
+from mounts import Mount
 
 FULL = "No space left on device"
 # Partial pieces stay in memory. Together they exceed what a full disk may still have free.
@@ -17,13 +18,14 @@ for number in range(40):
     os.pwrite(1, bytes(200_000), number << 20)
 os.write(2, b"ready\\n")
 os.read(0, 1)"""
+LOCKER = "import fcntl, os; fcntl.flock(os.open('lock', os.O_RDONLY), fcntl.LOCK_EX)\n"
 MOVE = python("import shutil; shutil.move('new', 'data')", "")
 
 
 def begin_replacement(author, mount, name, script=Replace.script):
     """Returns `PROGRAM >new; mv new data`, with the end of the program's output still in memory."""
     sh(f"""install -d -m 777 mnt/{name}; cd mnt/{name}; {Replace.prepare}
-           install -m 666 data old; install -m 666 data spare""")
+           install -m 666 data old; install -m 666 data spare; install /dev/null lock""")
     job = author.start(f"{mount.path}/{name}", script)
     assert "ready\n" in iter(job.stdout.readline, "")
     return job
@@ -36,10 +38,12 @@ def fails_to_replace(job, name, error):
     assert job.returncode == 1 and re.search(f"cannot move.*{error}", said), said
 
 
-def lose_output(author, mount, name):
+def lose_output(cause, author, mount, name):
+    """Only the program holds the lock, so that `mv` is stopped by the fence alone."""
     client = mount.client()
-    job = begin_replacement(author, mount, name)
-    kill(client)
+    program = LOCKER + PRODUCER if cause is lost_lock else PRODUCER
+    job = begin_replacement(author, mount, name, replacement(program, "$INPUTS/1/7"))
+    cause(mount, client, f"mnt/{name}/lock")
     fails_to_replace(job, name, FENCED)
     return f"{mount.path}/{name}"
 
@@ -68,10 +72,10 @@ def goes_on(author, here):
     author.sh(here, "mv spare moved; ln moved spare; truncate -s 1 spare; rm moved")
 
 
-def fence(*_):
+def fence(cause):
     mount = Mount("fenced")
     anna, ben = Author(60_001, "batch").log_in(), Author(60_002, "batch")
-    here = lose_output(anna, mount, "job")
+    here = lose_output(cause, anna, mount, "job")
     is_stopped(anna, here)
     anna.sh(here, "gzip new", FENCED, 1)
     goes_on(ben, here)
@@ -91,8 +95,9 @@ def fence(*_):
         anna.sh(here, "lumeofs sync .", "--accept-loss", 1)
     ben.sh(here, "lumeofs sync --accept-loss .")
     mount.upgrade()
-    mount.kill_client()
-    is_stopped(anna, here)
+    for crash in mount.kill_client, mount.kill_client_with_damaged_journal:
+        crash()
+        is_stopped(anna, here)
 
     anna.log_out()
     if not Author.top:  # the user might have processes outside the lab's PID namespace
@@ -106,13 +111,14 @@ def fence(*_):
     until(lambda: not problem("FILES_INCOMPLETE"))
     sh(f"lumeofs sync --accept-loss {here}")
     mount.unmount()
+    sh("rm -r mnt/job")
     return "it binds only its author, outlasts restarts, and ends when the author has left"
 
 
-def policies(*_):
+def policies(cause):
     anna, ben = Author(60_003, "first").log_in(), Author(60_004, "second")
     mount = Mount("everybody", "on_loss=mount")
-    here = lose_output(anna, mount, "everybody")
+    here = lose_output(cause, anna, mount, "everybody")
     anna.log_out()
     is_stopped(ben, here)
     sh(f"lumeofs sync --accept-loss {here}")
@@ -120,7 +126,7 @@ def policies(*_):
     mount.unmount()
 
     mount = Mount("nobody", "on_loss=continue")
-    here = lose_output(anna.log_in(), mount, "nobody")
+    here = lose_output(cause, anna.log_in(), mount, "nobody")
     goes_on(anna, here)
     anna.sh(here, "lumeofs sync .", "were lost", 1)
     anna.sh(here, "lumeofs sync .")
@@ -136,7 +142,7 @@ def policies(*_):
     # Root's loss binds the users of its group, such as a service's workers.
     if Author.top:
         mount, root = Mount("service"), Author(0, "second").log_in()
-        here = lose_output(root, mount, "service")
+        here = lose_output(cause, root, mount, "service")
         is_stopped(ben, here)
         goes_on(anna, here)
         ben.sh(here, "lumeofs sync --accept-loss .", status=None)
@@ -144,7 +150,9 @@ def policies(*_):
         root.sh(here, "lumeofs sync --accept-loss .")
         goes_on(ben, here)
         mount.unmount()
-    sh("rm -f mnt/{everybody,nobody,service}/new")
+        root.log_out()
+    anna.log_out()
+    sh("rm -rf mnt/{everybody,nobody,service}")
     return "on_loss=mount, on_loss=continue, and a loss of root"
 
 
@@ -156,7 +164,7 @@ def resize_disks(lab, size):
     sh(f"for disk in datanode-?; do mount -o remount,size={size} $disk; done; kill -CONT {pids}")
 
 
-def full_disk(lab, _):
+def full_disk(lab):
     mount, anna = Mount("full"), Author(60_005, "filler").log_in()
     sh("touch mnt/filler")
     client, here = mount.client(), "full/full"
@@ -170,7 +178,7 @@ def full_disk(lab, _):
     fails_to_replace(job, "full", f"({FULL}|{FENCED})")  # the latter once the cluster has the mark
     assert anna.is_fenced(mount)
     anna.sh(here, "mv old moved", FENCED, 1)
-    anna.sh(here, "truncate -s 0 spare; rm old spare new")
+    anna.sh(here, "truncate -s 0 spare; rm old spare new lock")
     assert os.listdir("mnt/full") == ["data"] and not anna.is_fenced(mount)
     resize_disks(lab, "4G")
     until(lambda: "SPACE_FULL" not in lab.problems())

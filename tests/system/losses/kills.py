@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The campaign: clients are killed under the jobs of two authors, which go on."""
+"""The campaign: mounts lose changes under the jobs of two authors, which go on."""
 import collections
+import contextlib
 import multiprocessing
 import random
 import shutil
@@ -9,11 +10,12 @@ import time
 from pathlib import Path
 
 from authors import FENCED, Author
+from causes import lost_lock
 from jobs import JOBS
 from lab import SEED, figure, sh, until
-from mounts import Mount, kill
+from mounts import Mount
 
-# Each kill is followed by a wait for the dead session, so several mounts take turns.
+# Each loss is followed by a wait for the lost session or lock, so several mounts take turns.
 MOUNTS = 10
 OPTIONS = ("nosole_writer", "sole_writer")
 # Every kind of call that a fence stops.
@@ -23,7 +25,8 @@ CHANGES = "ln {0} {0}.link; mv {0}.link {0}.moved; : >{0}; rm {0} {0}.moved; ech
 class Host:
     """One mount. `witness` is the path of another, which is never killed."""
 
-    def __init__(self, number, witness):
+    def __init__(self, number, witness, causes):
+        self.causes = causes
         self.number, self.name, self.counts = number, f"host{number}", collections.Counter()
         self.options = OPTIONS[number % 2]
         self.mount = Mount(self.name, self.options)
@@ -34,7 +37,7 @@ class Host:
         self.bystanders = [Author(third, f"{self.name}-a")]
         if Author.top:
             self.bystanders.append(Author(first, f"{self.name}-c"))
-        sh(f"install -d -m 777 {self.there}")
+        sh(f"install -d -m 777 {self.there}; touch {self.there}/lock")
         for one in self.authors + self.bystanders:
             one.sh(self.there, f"echo data >{self.file_of(one)}")
 
@@ -48,7 +51,16 @@ class Host:
         sh(f"lumeofs sync {self.here if is_new else self.there}")
         return kind(self.there / name)
 
-    def run_and_kill(self, jobs, at_pause):
+    @contextlib.contextmanager
+    def holding_lock(self):
+        """Its loss takes the changes of all programs that have exited."""
+        with subprocess.Popen(["flock", self.here / "lock", "cat"], stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, bufsize=0) as holder:
+            holder.stdin.write(b"\n")
+            assert holder.stdout.readline() == b"\n"
+            yield
+
+    def run_and_kill(self, cause, jobs, at_pause):
         """The first job's progress decides the moment. The second one is hit wherever it is."""
         client, (job, other) = self.mount.client(), jobs
         beside = self.authors[1].start(self.here / other.place.name, other.script,
@@ -64,7 +76,7 @@ class Host:
             if (left := left - 1) == 0:
                 if not at_pause:
                     time.sleep(self.random.uniform(0, 0.005))  # to land anywhere in the next step
-                kill(client)
+                cause(self.mount, client, self.there / "lock")
             if at_pause:
                 process.stdin.write("\n" * (1 if left else 100))
         assert left == 0, f"the job ended before the kill:\n{job.output}"
@@ -101,14 +113,16 @@ class Host:
         self.random.shuffle(self.authors)
         jobs = [self.prepare(author, kind, f"{number}-{author.uid}", is_new)
                 for author, kind, is_new in zip(self.authors, kinds, are_new)]
-        statuses, fenced = self.run_and_kill(jobs, at_pause), []
+        cause, fenced = self.causes[number % len(self.causes)], []
+        with self.holding_lock() if cause is lost_lock else contextlib.nullcontext():
+            statuses = self.run_and_kill(cause, jobs, at_pause)
         for author, job, status, is_new in zip(self.authors, jobs, statuses, are_new):
             try:
                 if self.judge(author, job, status):
                     fenced.append(author)
             except Exception as error:
-                error.add_note(f"kill {number}: {type(job).__name__} in {job.place}, which is "
-                               f"{'new' if is_new else 'old'}, with {self.options}; "
+                error.add_note(f"{cause.__name__} {number}: {type(job).__name__} in {job.place}, "
+                               f"which is {'new' if is_new else 'old'}, with {self.options}; "
                                f"status {status}:\n{job.output}")
                 raise
         has_gap = at_pause and jobs[0].has_gap()
@@ -123,6 +137,7 @@ class Host:
         for job in jobs:
             shutil.rmtree(job.place)
         sh(f"lumeofs sync {self.here}")
+        self.counts[cause.__name__] += bool(barrier)
         self.counts.update(kills=1, reported=bool(barrier), fenced=bool(fenced), gaps=has_gap)
 
     def work(self, turns, results, failed):
@@ -138,9 +153,9 @@ class Host:
         results.put(self.counts)
 
 
-def kills(_, count):
+def kills(count, causes):
     witness = Mount("witness")
-    hosts = [Host(number, witness.path) for number in range(min(MOUNTS, count))]
+    hosts = [Host(number, witness.path, causes) for number in range(min(MOUNTS, count))]
     results, failed = multiprocessing.SimpleQueue(), multiprocessing.Event()
     workers = [multiprocessing.Process(target=host.work, daemon=True,
                                        args=(range(host.number, count, MOUNTS), results, failed))
@@ -152,6 +167,7 @@ def kills(_, count):
     assert all(worker.exitcode == 0 for worker in workers), f"see above; LUMEO_SEED={SEED}"
     counts = sum((results.get() for _ in workers), collections.Counter())
     assert counts["kills"] == count and counts["gaps"] > 0, f"no kill has lost anything: {counts}"
+    assert count < 100 or all(counts[cause.__name__] for cause in causes), counts
     for mount in witness, *(host.mount for host in hosts):
         mount.unmount()
     for name in "reported", "fenced", "gaps":

@@ -2,10 +2,10 @@
 """Losses without a crash of the client, and a client that outlives its guard."""
 import errno
 import os
-import re
 import signal
 from pathlib import Path
 
+import causes
 from authors import FENCED, Author
 from crashes import signal_metads
 from fences import begin_replacement, fails_to_replace, goes_on, is_stopped, status_names
@@ -26,14 +26,11 @@ def copies_are_marked():
         sh(f"rm -r mnt/{copy}")
 
 
-def eviction(*_):
+def eviction(_):
     mount, anna = Mount("evicting"), Author(60_006, "service").log_in()
     client, here = mount.client(), f"{mount.path}/evicted"
-    session = re.search(r"session (\d+)", Path(mount.path, ".lumeofs/mount").read_text())[1]
     job = begin_replacement(anna, mount, "evicted")
-    os.kill(client, signal.SIGSTOP)
-    sh(f"lumeofs client evict {session}")
-    os.kill(client, signal.SIGCONT)
+    causes.eviction(mount, client)
     fails_to_replace(job, "evicted", FENCED)
     is_stopped(anna, here)
     status_names("FILES_INCOMPLETE", "/evicted/new")
@@ -46,11 +43,10 @@ def eviction(*_):
     assert Path("mnt/evicted/data").read_bytes() == NEW
     goes_on(anna, here)
     mount.unmount()
-    sh("rm -r mnt/lost+found-*")
     return "copies are marked too, and the author's next attempt succeeds"
 
 
-def lost_guard(lab, _):
+def lost_guard(lab):
     mount = Mount("unguarded")
     client = mount.client()
     file = os.open("unguarded/kept", os.O_WRONLY | os.O_CREAT)
