@@ -17,6 +17,8 @@ lumeo_cluster_test(containers_long 60 LONG system tests/system/containers/run)
 lumeo_cluster_test(containers 25 tests/system/containers/run --count 2 upgrade idmap recipes)
 lumeo_cluster_test(containers_campaign 900 LONG system tests/system/containers/run
     campaign posix hidepid)
+lumeo_cluster_test(crashes 25 tests/system/crashes/run --count 22 --skip postgres)
+lumeo_cluster_test(crashes_campaign 400 LONG faults tests/system/crashes/run)
 lumeo_cluster_test(disks_long 45 LONG system tests/system/disks/run)
 lumeo_cluster_test(disks 25 tests/system/disks/run SKIP a_failed_disk_is_replaced_at_its_path
     a_hung_new_disk_blocks_nothing cloned_disks_differ_and_doctor_finds_a_dead_one)
