@@ -55,6 +55,17 @@ wire::MetaReplyT take_read_leases(Clients& clients,
     return reply;
 }
 
+// The successor of a crashed client knows only the directories that its log needs.
+void end_undeclared_leases(LeaseTable& leases, const LiveSession& session, Nanos now) {
+    std::set<uint64_t> declared;
+    for (const wire::OpenRecordT& open : session.declared) declared.insert(open.ino);
+    for (const InodeId ino : leases.written()) {
+        if (leases.held(session.id, ino) == Lease::write && !leases.has_open(session.id, ino) &&
+            !declared.contains(ino.value))
+            leases.give_back(session.id, ino, now);
+    }
+}
+
 }  // namespace
 
 SessionService::SessionService(Clients& clients, ReportChunk report_chunk)
@@ -322,8 +333,7 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     // Its writes from before a lapse must not land on those from now on [10], and a file that is
     // being taken from it is not its own any more.
     const auto row = leader_.state.session(id);
-    if (row && writer_name(*row).value == op.crashed_writer &&
-        !planted_bug("metad.crashed_writer_stays"))
+    if (row && writer_name(*row).value == op.crashed_writer)
         fencing_.lapse(id, "its client has crashed, and is restarted");
     const bool lapsing = session.lapse == Lapse::wanted || fencing_.is_proposing(id) || !row ||
                          (row->lapsed != 0 && !clients_.chunkds.fence_in_force(row->fence_number));
@@ -339,6 +349,7 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     // declared and ends below: a repeat of the request must not be told of it again.
     session.answered.clear();
     session.locks_serial = std::max(session.locks_serial, op.locks_serial);
+    if (op.crashed_writer != 0) end_undeclared_leases(clients_.leases, session, leader_.loop.now());
     const std::vector<InodeId> lost = declare(session);
     orphans_.open_files().attached(id);
     orphans_.processes().attached(session, op.process.get());
