@@ -217,7 +217,6 @@ MetaEvents Mount::meta_events() {
 }
 
 bool Mount::wait_for_log(InodeId ino, StatusDone then) {
-    if (meta_.recorder().wait_for_replay(then)) return true;
     NameLog& log = known_names_.log();
     const uint64_t position = ino ? log.position_of(ino) : log.empty() ? 0 : log.end();
     if (position == 0) return false;

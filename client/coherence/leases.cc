@@ -424,8 +424,12 @@ void Leases::on_lost(InodeId ino) {
         return advance_(inode);
     }
     if (!inode->held || !inode->lease.may_suspend()) return abandon(ino);
-    ++files_lost_;
     flusher_.suspend(*inode, beyond_buffer ? Reclaim::all : Reclaim::buffered);
+    // A replay may find that a commit of the crashed client has returned the lease.
+    const auto count = [this, inode](const Status&) {
+        if (inode->lease.reclaiming()) ++files_lost_;
+    };
+    if (!meta_.recorder().wait_for_replay(count)) ++files_lost_;
     advance_(inode);
 }
 

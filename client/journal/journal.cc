@@ -18,6 +18,7 @@ namespace {
 // Dirty data may borrow three times its limit, and twice that limit may await its commit.
 constexpr uint64_t kLimitsOfWrites = 6;
 constexpr size_t kRoomForOtherRecords = size_t{256} << 20;
+constexpr size_t kRoomForLostFiles = kRoomForOtherRecords / 2;
 constexpr Nanos kUpkeepEvery = 500 * kMillisecond;
 constexpr Nanos kUnusedMemoryKept = 5 * kSecond;
 constexpr Nanos kFaultsCountFor = 30 * kSecond;
@@ -64,7 +65,7 @@ Journal::Id Journal::add(const wire::JournalRecordT& record, View data) {
 
 void Journal::replace(Id* id, const wire::JournalRecordT& record, View data) {
     const Transaction both(*this);
-    store_.erase(std::exchange(*id, add(record, data)));
+    if (const Id added = add(record, data)) store_.erase(std::exchange(*id, added));
 }
 
 void Journal::tick() {
@@ -72,6 +73,7 @@ void Journal::tick() {
     if (now - written_at_ > kUnusedMemoryKept) store_.trim();
     if (replay_ && replay_->is_running()) faults_end_at_ = now + kFaultsCountFor;
     if (now > faults_end_at_) store_.set_faults(0);
+    if (mount_.salvage.pending() == 0) forget_saved_files();
     if (locks_.empty()) return;
     const std::set<InodeId> locked = mount_.locks.held_in_outage();
     const Transaction all(*this);
@@ -107,13 +109,20 @@ void Journal::inherit(JournalContents contents, wire::SavedClientT* state) {
 
 void Journal::replace(JournalContents contents) {
     knows_all_requests_ = false;
+    for (auto& [ino, file] : std::exchange(contents.files, {}))
+        contents.set_aside.push_back(std::move(file));
     predecessor_ = std::move(contents);
 }
 
 void Journal::restore() {
     if (!predecessor_) return session_changed();
-    store_.set_faults(replay_ ? predecessor_->faults : 0);
+    // Records that may have caused the faults are not passed on.
+    const bool is_trusted = predecessor_->faults < JournalContents::kFaultsMax;
+    store_.set_faults(is_trusted ? predecessor_->faults : 0);
     faults_end_at_ = mount_.loop_.now() + kFaultsCountFor;
+    for (const JournalContents::File& saved : predecessor_->set_aside) {
+        if (is_trusted) set_aside(saved);
+    }
     replay_ ? replay_->restore(*predecessor_) : Replay::salvage(mount_, *predecessor_);
     predecessor_.reset();
     session_changed();
@@ -128,10 +137,15 @@ void Journal::end_inheritance(const std::set<RequestId>& unanswered) {
     if (!std::exchange(knows_all_requests_, true)) session_changed();
 }
 
+void Journal::lose_outcomes() {
+    has_lost_outcomes_ = !inherited_.empty();
+    session_changed();
+}
+
 // --- the session and its mutations
 
 void Journal::session_changed() {
-    if (!mount_.meta_.can_be_continued() || !knows_all_requests_)
+    if (!mount_.meta_.can_be_continued() || !knows_all_requests_ || has_lost_outcomes_)
         return store_.erase(std::exchange(session_, 0));
     wire::SavedClientT state;
     mount_.meta_.save(&state);
@@ -163,6 +177,8 @@ void Journal::record_mutation(const wire::JournalRecordT& record, uint32_t slot,
 void Journal::mutation_succeeded(const wire::MutationT& mutation,
                                  const wire::MetaReplyT& reply,
                                  RequestId request) {
+    // The predecessor has answered it.
+    if (replay_ && replay_->is_running() && !is_inherited(request)) return;
     // A file without a name ends with the next Attach, so its creation can simply run again.
     const wire::MakeT* make = mutation.op.AsMake();
     if (make && make->nameless) return;
@@ -234,6 +250,7 @@ void Journal::file_changed(const File& inode) {
         JournaledFile* file = find(*inode);
         if (!file || (!inode->is_lost() && mount_.losses().has_exposed_data(inode->ino))) return;
         const Transaction all(*this);
+        if (inode->is_lost()) set_aside(*file);
         drop_writes(*file, UINT64_MAX);
         store_.erase(file->id);
         files_.erase(InodeId(inode->ino));
@@ -300,6 +317,36 @@ void Journal::drop_writes(JournaledFile& file, uint64_t last_change) {
     }
 }
 
+void Journal::set_aside(JournaledFile& file) {
+    if (file.writes.empty() || set_aside_space_ + file.space > kRoomForLostFiles) return;
+    set_aside_space_ += file.space;
+    set_aside_.push_back(std::exchange(file.id, 0));
+    for (Write& write : file.writes) set_aside_.push_back(std::exchange(write.id, 0));
+    set_aside_.push_back(add(record_of(wire::JournalKind::file, file.inode->ino)));
+}
+
+void Journal::set_aside(const JournalContents::File& saved) {
+    uint64_t space = 0;
+    for (const JournalContents::Write& write : saved.writes)
+        space += RecordStore::space_for(write.data.size());
+    if (space == 0 || set_aside_space_ + space > kRoomForLostFiles) return;
+    set_aside_space_ += space;
+    const InodeId ino{saved.writes.front().record.ino};
+    wire::JournalRecordT state = record_of(wire::JournalKind::file, ino);
+    state.file = std::make_unique<wire::JournalFileT>(saved.state);
+    const Transaction all(*this);
+    set_aside_.push_back(add(state));
+    for (const JournalContents::Write& write : saved.writes)
+        set_aside_.push_back(add(write.record, write.data.view()));
+    set_aside_.push_back(add(record_of(wire::JournalKind::file, ino)));
+}
+
+void Journal::forget_saved_files() {
+    const Transaction all(*this);
+    for (const Id id : std::exchange(set_aside_, {})) store_.erase(id);
+    set_aside_space_ = 0;
+}
+
 uint64_t Journal::written_bytes(const Inode& inode) const {
     const auto file = files_.find(inode.ino);
     return file == files_.end() ? 0 : file->second.space;
@@ -345,15 +392,16 @@ void Journal::record_outcome(RequestId request, Effect effect, Outcome outcome) 
 void Journal::request_answered(RequestId request) {
     inherited_.erase(request);
     const Transaction all(*this);
+    if (inherited_.empty() && std::exchange(has_lost_outcomes_, false)) session_changed();
     auto next = outcomes_.lower_bound({request, Effect{}});
     for (; next != outcomes_.end() && next->first.first == request; next = outcomes_.erase(next))
         store_.erase(next->second.id);
 }
 
 Result<std::optional<Outcome>> Journal::outcome(RequestId request, Effect effect) const {
+    if (has_lost_outcomes_) return Status(Errc::io, "the request may have been carried out");
     const auto known = outcomes_.find({request, effect});
     if (known == outcomes_.end()) return std::optional<Outcome>();
-    LFS_TRY(replay_->result());
     return std::optional(known->second.outcome);
 }
 

@@ -3,7 +3,8 @@
 // outlives the process. After a crash, Replay continues the same session with them.
 //
 //   J2  A mutation is recorded before it is sent, and stays until its consequences are recorded.
-//       Its slot is not reused before, so the leader can repeat the answer.
+//       Its slot is not reused before, so the leader can repeat the answer. The writes of a lost
+//       file stay until its recovery copy is committed.
 //   J3  The outcome of a program's request stays until that is answered, so no change runs twice.
 //   J4  A replay records all that it restores before it sends anything, so it can crash and repeat.
 //   J5  A journal that is damaged, or has crashed its clients, is not continued.
@@ -44,6 +45,9 @@ public:
 
     // For Replay: as mutation_sent(), with what the predecessor had noted.
     void record_mutation(const wire::JournalRecordT& record, uint32_t slot, View encoded);
+
+    // The log or a repeated mutation is lost, so no inherited request knows whether it has run.
+    void lose_outcomes();
 
     // --- Recorder
     void session_changed() override;
@@ -114,6 +118,9 @@ private:
     JournaledFile* find(const Inode& inode);
     uint64_t covered_by(const wire::MutationOpUnion& op) const;
     void drop_writes(JournaledFile& file, uint64_t last_change);
+    void set_aside(JournaledFile& file);
+    void set_aside(const JournalContents::File& saved);
+    void forget_saved_files();
     void record_lock(InodeId ino, const Lock& lock);
     void record_outcome(RequestId request, Effect effect, Outcome outcome);
     void tick();
@@ -129,7 +136,10 @@ private:
     std::map<std::pair<RequestId, Effect>, KnownOutcome> outcomes_;
     std::set<RequestId> inherited_;
     uint64_t written_space_ = 0;
+    std::vector<Id> set_aside_;  // the records of lost files, until all recovery copies are saved
+    uint64_t set_aside_space_ = 0;
     bool knows_all_requests_ = true;
+    bool has_lost_outcomes_ = false;  // until the inherited requests have failed
     Nanos written_at_ = 0;
     Nanos faults_end_at_ = 0;
     std::optional<JournalContents> predecessor_;  // until restore()

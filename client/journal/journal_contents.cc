@@ -25,6 +25,14 @@ bool add_mutation(wire::JournalRecordT record, View encoded, JournalContents* co
     return position != 0;
 }
 
+// A file record without a state ends the earlier records of its inode.
+bool set_aside(InodeId ino, JournalContents* contents) {
+    auto file = contents->files.extract(ino);
+    if (!file || !file.mapped().state.attr) return false;
+    contents->set_aside.push_back(std::move(file.mapped()));
+    return true;
+}
+
 bool add_record(const Buffer& bytes, JournalContents* contents) {
     size_t size = 0;
     Result<wire::JournalRecordT> record = wire::decode_journal_record(bytes.view(), &size);
@@ -38,7 +46,8 @@ bool add_record(const Buffer& bytes, JournalContents* contents) {
         case wire::JournalKind::logged:
             return add_mutation(std::move(*record), data.view(), contents);
         case wire::JournalKind::file:
-            if (!record->file || !record->file->attr) return false;
+            if (!record->file) return set_aside(ino, contents);
+            if (!record->file->attr) return false;
             contents->files[ino].state = std::move(*record->file);
             break;
         case wire::JournalKind::write:

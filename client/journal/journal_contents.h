@@ -39,6 +39,7 @@ struct JournalContents {
     std::vector<Mutation> sent;        // oldest first
     std::map<uint64_t, Mutation> log;  // by position
     std::map<InodeId, File> files;
+    std::vector<File> set_aside;              // lost files, which may have no recovery copy yet
     std::vector<wire::JournalRecordT> locks;  // their changes, oldest first
     std::vector<wire::JournalRecordT> outcomes;
     uint32_t faults = 0;

@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "client/rpc/convert.h"
-#include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
 namespace {
@@ -85,8 +84,7 @@ void restore_write(const JournalContents::Write& write, Inode& inode) {
 }  // namespace
 
 wire::JournalLease journaled_lease(const Lease& lease) {
-    if (!lease.forgotten() || planted_bug("client.journal_keeps_lost_lease"))
-        return wire::JournalLease::held;
+    if (!lease.forgotten()) return wire::JournalLease::held;
     return lease.reclaims_all() ? wire::JournalLease::lost_with_pages : wire::JournalLease::lost;
 }
 

@@ -18,6 +18,7 @@ struct RecordStore::Header {
     uint32_t used_blocks;
     uint32_t has_failed;
     uint32_t faults;
+    uint32_t readers;
 };
 
 namespace {
@@ -25,6 +26,8 @@ namespace {
 constexpr size_t kHeaderBytes = 64;
 constexpr uint32_t kIsFirst = 1U << 31;     // in a link, beside the next block
 constexpr uint32_t kSegmentBlocks = 1'024;  // are reserved and released together
+// Between the numbers of transactions. No change of one byte turns a number into another.
+constexpr uint64_t kStep = 257;
 constexpr size_t kFreeBlocksKept = 32 * 1024;
 
 // It begins the first block. The record has at most two parts, and each has a checksum.
@@ -92,13 +95,17 @@ RecordStore::Contents RecordStore::read(View memory) {
     }
     Contents contents;
     for (auto& [serial, bytes] : by_serial) contents.records.push_back(std::move(bytes));
-    contents.is_whole = header.has_failed == 0 && sum == header.sums[header.committed & 1];
+    contents.is_whole = header.has_failed == 0 && header.committed % kStep == 0 &&
+                        sum == header.sums[header.committed & 1];
     return contents;
 }
 
 uint32_t RecordStore::count_fault(MutableView memory, bool is_fault) {
     if (memory.size() < kHeaderBytes) return 0;
-    return reinterpret_cast<Header*>(memory.data())->faults += is_fault ? 1 : 0;
+    // Each earlier reader has died before it had a store of its own, perhaps for lack of memory.
+    constexpr uint32_t kReadersExcused = 2;
+    Header& header = *reinterpret_cast<Header*>(memory.data());
+    return header.faults += ++header.readers > kReadersExcused || is_fault ? 1 : 0;
 }
 
 RecordStore::RecordStore(RecordMemory memory)
@@ -149,7 +156,7 @@ RecordStore::Id RecordStore::add(View first, View second) {
     begin();
     const RecordHead head{
         ++last_serial_,
-        header().committed + 1,
+        header().committed + kStep,
         0,
         checksum_of(last_serial_, first, second),
         {static_cast<uint32_t>(first.size()), static_cast<uint32_t>(second.size())}};
@@ -184,7 +191,7 @@ void RecordStore::erase(Id id) {
     if (id == 0) return;
     begin();
     RecordHead& head = *reinterpret_cast<RecordHead*>(blocks(id, 1).data());
-    head.erased = header().committed + 1;
+    head.erased = header().committed + kStep;
     sum_ -= head.checksum;
     erased_.push_back(id);
     has_changes_ = true;
@@ -194,9 +201,9 @@ void RecordStore::erase(Id id) {
 void RecordStore::commit() {
     if (--depth_ > 0 || !std::exchange(has_changes_, false)) return;
     memory_.before_commit();
-    header().sums[(header().committed + 1) & 1] = sum_;
+    header().sums[(header().committed + kStep) & 1] = sum_;
     order_stores();
-    ++header().committed;
+    header().committed += kStep;
     order_stores();
     for (const Id id : erased_) free_chain(id);
     erased_.clear();

@@ -57,6 +57,7 @@ bool returns_lease(const wire::MutationOpUnion& op) {
 }  // namespace
 
 void Replay::restore(JournalContents& contents) {
+    salvage_files(mount_, contents.set_aside);
     restore_locks(contents);
     add_pending_files(contents);
     restore_files(contents);
@@ -73,15 +74,19 @@ void Replay::restore(JournalContents& contents) {
         if (kind == LossKind::names && last_changes.contains(ino)) return last_changes.at(ino);
         return std::nullopt;
     });
-    step_ended();
+    file_step_ended();
 }
 
-void Replay::salvage(Mount& mount, JournalContents& contents) {
-    for (const auto& [ino, saved] : contents.files) {
-        const InodePtr inode = mount.inodes_.unlisted(ino);
+void Replay::salvage_files(Mount& mount, const std::vector<JournalContents::File>& files) {
+    for (const JournalContents::File& saved : files) {
+        const InodePtr inode = mount.inodes_.unlisted(InodeId{saved.state.attr->ino});
         restore_file(saved, *inode, [](const auto&) {});
         mount.salvage.add(*inode);
     }
+}
+
+void Replay::salvage(Mount& mount, JournalContents& contents) {
+    salvage_files(mount, contents.set_aside);
     std::deque<NameLog::Entry> entries;
     for (auto& [position, saved] : contents.log) entries.push_back(entry_of(saved));
     mount.salvage.add(entries);
@@ -89,7 +94,7 @@ void Replay::salvage(Mount& mount, JournalContents& contents) {
 
 void Replay::restore_locks(const JournalContents& contents) {
     for (const wire::JournalRecordT& record : contents.locks) {
-        if (!record.lock || planted_bug("client.journal_forgets_locks")) continue;
+        if (!record.lock) continue;
         mount_.locks.restore(InodeId{record.ino}, restored_lock(*record.lock));
         mount_.locks.may_have_released(InodeId{record.ino});
     }
@@ -141,10 +146,11 @@ void Replay::restore_log(JournalContents& contents) {
     }
     mount_.directories_.give_all_back();
     has_mutations_ = true;
-    ++steps_left_;
+    ++file_steps_left_;
     log.when_answered(log.end(), [this](const Status& status) {
         result_ = status;
-        step_ended();
+        if (!status.is_ok()) journal_.lose_outcomes();
+        file_step_ended();
     });
 }
 
@@ -164,11 +170,14 @@ void Replay::repeat_mutations(JournalContents& contents) {
             if (!sent.mutation.batch->ops.empty()) batch = &sent;
             continue;
         }
-        ++steps_left_;
+        const bool is_leased = bool(wire::footprint_of(sent.mutation.op).write_lease);
+        ++(is_leased ? file_steps_left_ : steps_left_);
         const MetaDone learn = learning_outcome(sent.mutation.op, sent.record.change);
-        repeat(sent, [this, learn](MetaAnswer answer) {
-            learn(std::move(answer));
-            step_ended();
+        repeat(sent, [this, learn, is_leased](MetaAnswer answer) {
+            // The leader's answer would be to a second try.
+            if (answer.tries < 2) journal_.lose_outcomes();
+            files_.empty() ? mount_.inodes_.learn(answer.reply) : learn(std::move(answer));
+            is_leased ? file_step_ended() : step_ended();
         });
     }
     if (contents.log.empty()) return;
@@ -203,14 +212,15 @@ bool Replay::wait(const StatusDone& then) {
 }
 
 // In a task of its own, because a step ends inside the name log or a request.
+void Replay::file_step_ended() {
+    if (--file_steps_left_ == 0) mount_.loop_.post([this] { resume_files(); });
+}
+
 void Replay::step_ended() {
     if (--steps_left_ == 0) mount_.loop_.post([this] { finish(); });
 }
 
-// The mutations may have opened files that nobody here knows of. An Attach closes them.
-void Replay::finish() {
-    is_running_ = false;
-    if (has_mutations_) mount_.meta_.attach_again(0);
+void Replay::resume_files() {
     for (const auto& [ino, inode] : files_) {
         inode->unwritten.commit_answered();
         inode->lease.inherited_commit_ended();
@@ -224,6 +234,13 @@ void Replay::finish() {
         inode->wake_readers();
         mount_.advance(inode);
     }
+    step_ended();
+}
+
+// The mutations may have opened files that nobody here knows of. An Attach closes them.
+void Replay::finish() {
+    is_running_ = false;
+    if (has_mutations_) mount_.meta_.attach_again(0);
     for (const StatusDone& then : std::exchange(waiting_, {})) then(result_);
 }
 

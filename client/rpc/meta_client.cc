@@ -150,7 +150,11 @@ uint64_t MetaClient::submit(Request request, std::optional<InodeId> behind_log) 
             if (!refusal_.is_ok()) refused(Status(refusal_));
         });
     }
-    request.behind_log = behind_log && events_.wait_for_log(*behind_log, left);
+    // A mutation that a replay repeats may wait for the recall of a file.
+    const bool serves_recall =
+        request.change == Change::leased || (request.session && request.session->op.AsGiveBack());
+    request.behind_log = behind_log && ((!serves_recall && recorder_->wait_for_replay(left)) ||
+                                        events_.wait_for_log(*behind_log, left));
     requests_.emplace(id, std::move(request));
     if (ready()) try_send(id);
     return id;
