@@ -7,7 +7,7 @@ add_executable(lumeo_sim sim_main.cc planted.cc run.cc trouble.cc trouble_kinds.
     program.cc keepers.cc keepers_snapshots.cc borrower.cc depositor.cc stripers.cc appender.cc pollers.cc
     volumes.cc pending_files.cc claimer.cc publisher.cc overwriter.cc launcher.cc uploader.cc loaders.cc
     trouble_classes.cc class_watch.cc swapper.cc maintainer.cc change_watch.cc
-    guarded_mount.cc loss_book.cc shell.cc shell_jobs.cc restart_faults.cc restarts.cc)
+    loss_book.cc shell.cc shell_jobs.cc restart_faults.cc restarts.cc)
 set_target_properties(lumeo_sim PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
 target_link_libraries(lumeo_sim PRIVATE lumeo_simcluster)
 set(sim $<TARGET_FILE:lumeo_sim>)

@@ -71,6 +71,7 @@ LossBook::Change& LossBook::add(Change change) {
 
 void LossBook::endanger(Cause cause) {
     ++hazards_;
+    last_hazard_ = now();
     for (const auto& [author, changed] : last_change_) {
         if (changed > settled_ && author != kDatabase)
             suspects_[author] = std::max(suspects_[author], cause);

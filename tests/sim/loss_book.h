@@ -68,9 +68,10 @@ public:
     const std::deque<Change>& changes() const { return changes_; }
 
     // --- faults
-    void crashed(bool interrupts_calls);
+    void crashed(bool interrupts_calls);  // without a journal that can be continued
     void endanger(Cause cause);
     uint64_t hazards();  // so many faults may have lost something
+    bool may_be_lost(const Change& change) { return hazards() > 0 && change.first < last_hazard_; }
 
     // --- the end of fences
     void accepted(uint32_t uid);
@@ -94,7 +95,7 @@ private:
     const client::OnLoss policy_;
     const Cause cause_;
     const std::function<uint64_t()> setbacks_;
-    Moment clock_ = 0;
+    Moment clock_ = 0, last_hazard_ = 0;
     uint64_t setbacks_seen_ = 0, hazards_ = 0;
     std::deque<Change> changes_;
     std::vector<Call> acts_;         // that have succeeded

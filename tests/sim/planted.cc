@@ -83,6 +83,9 @@ constexpr PlantedBug kPlanted[] = {
     {"client.fence_binds_all_users", 0, 2, "only-restarts,-all"},
     {"client.full_volume_fenced", 0, 13, "only-restarts,-all"},
     {"client.synced_removal_logged", 0, 41, "only-restarts,-all"},
+    {"client.journal_forgets_appends", 0, 1, "only-restarts,-all"},
+    {"client.journal_forgets_mutations", 0, 1, "only-restarts,-all"},
+    {"client.journal_forgets_outcomes", 0, 1, "only-restarts,-all"},
     {"metad.serves_old_format", 0, 1, "old-format,-all"},
     // Running programs, uploads, `cluster stop` and export rules.
     {"metad.program_unprotected", 0, 1, "deployers,-all"},

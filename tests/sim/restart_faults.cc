@@ -13,7 +13,8 @@ namespace {
 
 constexpr std::string_view kTriggers[] = {
     "create", "mkdir", "write", "write", "close", "close", "fsync", "rename", "unlink", "unlink"};
-// After a crash, calls wait 5 s for the leases of the old session.
+constexpr Nanos kReplayAwaited = 3 * kSecond / 2;
+// After a crash without a journal, calls wait 5 s for the leases of the old session.
 constexpr Nanos kTriggerAwaited = 7 * kSecond;
 constexpr size_t kConflictsTried = 3;  // of each kind
 constexpr uint64_t kRoomyDiskBytes = uint64_t{64} << 30;
@@ -25,12 +26,15 @@ RestartFaults::Mix RestartFaults::mix_of(uint64_t seed, const Wishes& wishes) {
         return name == "only-restarts" || name == "format-4";
     };
     if (!wishes.forbids("all") || !std::ranges::all_of(wishes.forced, is_own)) return {};
-    switch (Prng(seed).fork("restart faults").below(6)) {
+    switch (Prng(seed).fork("restart faults").below(8)) {
         case 0:
-        case 1: return {true, false, false, false};
-        case 2: return {false, false, true, false};
-        case 3: return {true, true, true, false};
-        default: return {true, true, false, false};
+        case 1: return {true, false, false, false, false};
+        case 2:
+        case 3: return {true, false, false, false, true};
+        case 4: return {false, false, true, false, false};
+        case 5: return {true, true, true, false, true};
+        case 6: return {true, true, false, false, false};
+        default: return {true, true, false, false, true};
     }
 }
 
@@ -79,9 +83,12 @@ void RestartFaults::tick() {
 
 RestartFaults::Fault RestartFaults::choose() {
     std::vector<Fault> faults{&RestartFaults::upgrade, &RestartFaults::restart_after_barrier};
-    if (mix_.crashes) faults.insert(faults.end(), 3, &RestartFaults::crash);
+    if (mix_.crashes) faults.insert(faults.end(), 2, &RestartFaults::crash);
+    if (mix_.crashes) faults.insert(faults.end(), 2, &RestartFaults::crash_at_commit);
+    if (mix_.crashes) faults.push_back(&RestartFaults::crash_in_replay);
     if (mix_.crashes) faults.insert(faults.end(), 2, &RestartFaults::crash_twice);
     if (mix_.outages) faults.insert(faults.end(), 3, &RestartFaults::outage);
+    if (mix_.outages) faults.push_back(&RestartFaults::crash_for_long);
     if (mix_.outages && !mix_.has_others) faults.push_back(&RestartFaults::kill_leader);
     if (mix_.full_disks) faults.insert(faults.end(), 3, &RestartFaults::fill_disks);
     return faults[random_.below(faults.size())];
@@ -98,15 +105,41 @@ void RestartFaults::strike() {
 void RestartFaults::heal() {
     is_healed_ = true;
     armed_ = nullptr;
+    host_.mount.cancel_plans();
 }
 
 // --- restarts
 
-void RestartFaults::crash() { host_.mount.crash(between(0, 100 * kMillisecond)); }
+Crash RestartFaults::any_crash() {
+    return {between(0, 100 * kMillisecond), mix_.damages_journals && random_.chance(1, 2)};
+}
+
+void RestartFaults::crash() { host_.mount.crash(any_crash()); }
+
+void RestartFaults::plan_crash(uint64_t commits_most) {
+    next_ += kReplayAwaited;
+    host_.mount.plan({random_.below(commits_most), random_.chance(1, 2), any_crash()});
+}
+
+void RestartFaults::crash_at_commit() { plan_crash(40); }
+
+void RestartFaults::crash_in_replay() {
+    plan_crash(40);
+    for (uint64_t i = random_.between(1, 2); i > 0; --i) plan_crash(25);
+}
+
+// Others get its files and directories after 5 s.
+void RestartFaults::crash_for_long() {
+    const Nanos downtime = between(6 * kSecond, 7 * kSecond);
+    next_ += downtime;
+    host_.mount.crash({downtime});
+    if (random_.chance(1, 2)) plan_crash(25);
+    later(between(0, kSecond / 2), [this] { interfere(); });
+}
 
 // The second crash comes while the successor starts, or once it has a ledger of its own.
 void RestartFaults::crash_twice() {
-    host_.mount.crash(0);
+    host_.mount.crash({0, any_crash().damages_journal});
     if (random_.chance(1, 4)) return later(between(0, 3 * kMillisecond), [this] { crash(); });
     crash_when_serving();
 }
@@ -120,16 +153,18 @@ void RestartFaults::crash_when_serving() {
 }
 
 void RestartFaults::restart_after_barrier() {
-    host_.mount.crash_after([this](client::Vfs& vfs, const client::StatusDone& done) {
+    const auto barrier = [this](client::Vfs& vfs, const client::StatusDone& done) {
         const client::Caller nobody{.uid = 65'534, .author = {0, 65'534}};
         const auto call = std::make_shared<LossBook::Call>(
             LossBook::Call{.name = "sync", .act = LossBook::Act::barrier, .author = nobody.author});
         host_.book.begin(call.get());
         vfs.sync_all(nobody, [=, this](const Status& status) {
+            if (host_.mount.has_died()) return;
             host_.book.end(call.get(), status.is_ok());
             done(status);
         });
-    });
+    };
+    host_.mount.crash_after(barrier, {0, any_crash().damages_journal});
 }
 
 void RestartFaults::upgrade() { host_.mount.upgrade(); }

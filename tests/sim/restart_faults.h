@@ -18,6 +18,7 @@ public:
         bool outages = true;  // with conflicts, and changes of leader
         bool full_disks = false;
         bool has_others = true;  // Trouble has faults too
+        bool damages_journals = true;
 
         // Of the losses of a client that keeps running.
         LossBook::Cause cause() const;
@@ -36,7 +37,12 @@ private:
 
     Fault choose();
     void strike();
+    Crash any_crash();
     void crash();
+    void plan_crash(uint64_t commits_most);
+    void crash_at_commit();
+    void crash_in_replay();
+    void crash_for_long();
     void crash_twice();
     void crash_when_serving();
     void restart_after_barrier();

@@ -39,7 +39,11 @@ public:
           book_(policy_, mix_.cause(), [this] { return mount_.setbacks(); }),
           host_{cluster, mount_, book_},
           faults_(host_, other_, mix_, random_.fork("faults")) {
-        mount_.on_crash = [this] { book_.crashed(!mount_.is_idle()); };
+        mount_.on_journal_lost = [this](bool interrupts_calls) {
+            if (!mix_.damages_journals && !mix_.has_others)
+                cluster_.fail("J1: a crash has left no journal that can be continued");
+            book_.crashed(interrupts_calls);
+        };
         for (const ProcessId id : {mount_.id(), other_.id()}) cluster.start(*cluster.of(id));
         set_up();
     }
@@ -65,8 +69,14 @@ public:
 
     void check_end() override {
         for (const auto& job : jobs_) job->check(stored_);
+        if (book_.hazards() == 0 && mount_.setbacks() > 0)
+            cluster_.fail("J2: the client has lost a session, a lease or a change without a cause");
         for (const LossBook::Change& change : book_.changes()) {
+            if (change.kind == LossBook::Change::Kind::append && stored_bytes(change) > change.size)
+                cluster_.fail(fmt::format("J3: inode {} has an append twice", change.ino.value));
             if (!is_lost(change)) continue;
+            if (!book_.may_be_lost(change))
+                cluster_.fail(fmt::format("J2: a change of inode {} is lost", change.ino.value));
             LFS_LOG(debug, "{} has lost a change of {}", name_of(change.author), change.ino.value);
             const std::string wrong = book_.check_fence(change, host_.was_full());
             if (!wrong.empty()) cluster_.fail(wrong);
@@ -176,12 +186,12 @@ private:
 
     // --- the end
 
-    bool lacks_data(const LossBook::Change& change) const {
+    uint64_t stored_bytes(const LossBook::Change& change) const {
         const auto file = stored_.find(change.ino);
-        const auto count =
-            file == stored_.end() ? 0 : std::ranges::count(file->second.bytes, change.byte);
-        return static_cast<uint64_t>(count) < change.size;
+        if (file == stored_.end()) return 0;
+        return static_cast<uint64_t>(std::ranges::count(file->second.bytes, change.byte));
     }
+    bool lacks_data(const LossBook::Change& one) const { return stored_bytes(one) < one.size; }
 
     bool is_lost(const LossBook::Change& change) const {
         using Kind = LossBook::Change::Kind;

@@ -10,6 +10,7 @@
 //       another, and a full volume can be emptied.
 //   L6  Once a fault is over, a program that writes its file anew succeeds without help.
 //
+// A crash that leaves the journal intact excuses no failure and no loss (client/journal/journal.h).
 // single-thread: the simulation.
 #pragma once
 

@@ -21,15 +21,6 @@ void run_from(const std::shared_ptr<std::vector<Command>>& all, size_t at, const
         [=](const Status& status) { status.is_ok() ? run_from(all, at + 1, done) : done(status); });
 }
 
-// For the answer to a call: `effect` comes first if it has succeeded.
-template <typename Effect>
-auto on_ok(Effect effect, StatusDone done) {
-    return [effect, done = std::move(done)](const auto& result) {
-        if (result.is_ok()) effect(result);
-        done(to_status(result));
-    };
-}
-
 }  // namespace
 
 Command in_sequence(std::vector<Command> commands) {
@@ -102,14 +93,26 @@ void Shell::fail(const std::string& what) const {
 
 // --- calls
 
+// For the answer to a call: `effect` comes first if it has succeeded.
+template <typename Effect>
+auto Shell::on_ok(Effect effect, StatusDone done) {
+    return [this, effect, done = std::move(done)](const auto& result) {
+        if (host_.mount.has_died()) return;
+        if (result.is_ok()) effect(result);
+        done(to_status(result));
+    };
+}
+
 Command Shell::call(LossBook::Call kind, Path& subject, Request request, Errc allowed) {
     return [=, this, &subject](const StatusDone& done) {
         const auto entry = std::make_shared<LossBook::Call>(kind);
         entry->author = caller_.author;
         if (subject.born != LossBook::kNever) entry->victim_born = subject.born;
         const auto send = [=, this, &subject](client::Vfs& vfs, const StatusDone& answer) {
-            host_.book.begin(entry.get());
-            request(vfs, caller_, [=, this, &subject](const Status& status) {
+            if (entry->began == 0) host_.book.begin(entry.get());
+            client::Caller caller = caller_;
+            caller.request = host_.mount.request_id();
+            request(vfs, caller, [=, this, &subject](const Status& status) {
                 if (subject.ino) host_.mount.ledger().used(subject.ino);
                 answer(status);
             });
@@ -168,7 +171,7 @@ Command Shell::mkdir(Path& dir) {
         note(ChangeKind::creation, dir.ino, dir);
         host_.names.push_back(dir.location());
     };
-    const auto request = [=, &dir](auto& vfs, const auto& caller, const StatusDone& done) {
+    const auto request = [=, this, &dir](auto& vfs, const auto& caller, const StatusDone& done) {
         vfs.mkdir(caller, dir.parent->ino, dir.name, 0777, on_ok(made, done));
     };
     return in_sequence({lookup(dir), call({"mkdir", Act::create, true}, dir, request)});
@@ -178,7 +181,7 @@ Command Shell::rename(Path& from, Path& to, uint32_t flags) {
     const auto renamed = [=, this, &from, &to](const Status&) {
         if (flags == 0) note(ChangeKind::new_name, from.ino, to);
     };
-    const auto request = [=, &from, &to](auto& vfs, const auto& caller, const StatusDone& done) {
+    const auto request = [=, this, &from, &to](auto& vfs, const auto& caller, const auto& done) {
         vfs.rename(caller,
                    from.parent->ino,
                    from.name,
@@ -195,7 +198,7 @@ Command Shell::link(Path& from, Path& to) {
     const auto linked = [this, &to](const Result<client::Attr>& attr) {
         note(ChangeKind::new_name, attr->ino, to);
     };
-    const auto request = [=, &from, &to](auto& vfs, const auto& caller, const StatusDone& done) {
+    const auto request = [=, this, &from, &to](auto& vfs, const auto& caller, const auto& done) {
         if (!from.ino) return done(Status(Errc::noent));
         vfs.link(caller, from.ino, to.parent->ino, to.name, on_ok(linked, done));
     };
@@ -207,14 +210,14 @@ Command Shell::unlink(Path& file) {
     const auto removed = [this, &file](const Status&) {
         note(ChangeKind::removal, file.ino, file);
     };
-    const auto request = [=, &file](auto& vfs, const auto& caller, const StatusDone& done) {
+    const auto request = [=, this, &file](auto& vfs, const auto& caller, const StatusDone& done) {
         vfs.unlink(caller, file.parent->ino, file.name, on_ok(removed, done));
     };
     return in_sequence({lookup(file), call({"unlink", Act::remove, true}, file, request)});
 }
 
 Command Shell::truncate(Path& file, uint64_t size) {
-    const auto request = [=, &file](auto& vfs, const auto& caller, const StatusDone& done) {
+    const auto request = [=, this, &file](auto& vfs, const auto& caller, const StatusDone& done) {
         if (!file.ino) return done(Status(Errc::noent));
         client::SetAttrs attrs;
         attrs.size = size;
@@ -265,7 +268,7 @@ Command Shell::write(Path& file, uint8_t byte, uint64_t size) {
         file.data->size += size;
         file.data->last = host_.book.now();
     };
-    const auto request = [=, &file](auto& vfs, const auto& caller, const StatusDone& done) {
+    const auto request = [=, this, &file](auto& vfs, const auto& caller, const StatusDone& done) {
         const Buffer data = Buffer::copy_of(Bytes(size, byte));
         vfs.write(caller, file.handle, file.offset, data, on_ok(written, done));
     };
@@ -280,7 +283,7 @@ Command Shell::read(Path& file, uint64_t size) {
         for (const Buffer& part : data->parts)
             file.contents.insert(file.contents.end(), part.view().begin(), part.view().end());
     };
-    const auto request = [=, &file](auto& vfs, const auto& caller, const StatusDone& done) {
+    const auto request = [=, this, &file](auto& vfs, const auto& caller, const StatusDone& done) {
         vfs.read(caller, file.handle, 0, size, on_ok(keep, done));
     };
     return call({"read"}, file, request);
@@ -304,6 +307,7 @@ Command Shell::close(Path& file) {
     };
     const auto release = [this, &file](client::Vfs& vfs, const StatusDone& done) {
         vfs.release(file.handle, [](const Status&) {});
+        if (host_.mount.has_died()) return;
         host_.mount.ledger().closed(std::exchange(file.handle, 0));
         done(Status());
     };

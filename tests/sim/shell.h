@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "tests/sim/guarded_mount.h"
 #include "tests/sim/loss_book.h"
+#include "tests/support/world/guarded_mount.h"
 
 namespace lumeofs::sim {
 
@@ -100,6 +100,8 @@ private:
         std::function<void(client::Vfs&, const client::Caller&, const client::StatusDone&)>;
 
     Command call(LossBook::Call kind, Path& subject, Request request, Errc allowed = Errc::ok);
+    template <typename Effect>
+    auto on_ok(Effect effect, client::StatusDone done);
     void judge(const LossBook::Call& call, const Path& subject, const Status& status);
     client::Done<client::Opened> opened(Path& file, uint32_t flags, client::StatusDone done);
     void note(LossBook::Change::Kind kind, InodeId ino, const Path& at);

@@ -8,7 +8,7 @@ add_library(lumeo_simnetwork STATIC sim_network.cc)
 target_link_libraries(lumeo_simnetwork PUBLIC lumeo_simdisk lumeo_rpc)
 
 # A whole cluster, for the simulation and for the client's tests.
-add_library(lumeo_simcluster STATIC cluster.cc space_bound.cc stripes.cc)
+add_library(lumeo_simcluster STATIC cluster.cc guarded_mount.cc space_bound.cc stripes.cc)
 set_target_properties(lumeo_simcluster PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
 target_link_libraries(lumeo_simcluster PUBLIC lumeo_metad lumeo_chunkd lumeo_client lumeo_simnetwork
     lumeo_simsqlite)
