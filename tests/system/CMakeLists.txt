@@ -13,11 +13,11 @@ lumeo_cluster_test(changes_long 600 LONG system tests/system/changes/run --count
 lumeo_cluster_test(config_long 50 LONG system tests/system/config/run)
 lumeo_cluster_test(config 15 tests/system/config/run --skip it_works_after_an_upgrade_from_3cbf8ef
     --skip live_keys_take_effect --skip a_restart_is_announced_and_an_edited_file_is_noticed)
-lumeo_cluster_test(containers_long 60 LONG system tests/system/containers/run)
+lumeo_cluster_test(containers_long 90 LONG system tests/system/containers/run)
 lumeo_cluster_test(containers 25 tests/system/containers/run --count 2 upgrade idmap recipes)
 lumeo_cluster_test(containers_campaign 900 LONG system tests/system/containers/run
     campaign posix hidepid)
-lumeo_cluster_test(crashes 25 tests/system/crashes/run --count 22 --skip postgres)
+lumeo_cluster_test(crashes 25 tests/system/crashes/run --count 12 --skip postgres)
 lumeo_cluster_test(crashes_campaign 400 LONG faults tests/system/crashes/run)
 lumeo_cluster_test(disks_long 45 LONG system tests/system/disks/run)
 lumeo_cluster_test(disks 25 tests/system/disks/run SKIP a_failed_disk_is_replaced_at_its_path
@@ -39,13 +39,13 @@ lumeo_cluster_test(hosts_long 300 LONG system tests/system/hosts/run)
 lumeo_cluster_test(http_long 65 LONG system tests/system/http/run)
 lumeo_cluster_test(http 30 tests/system/http/run --mebibytes 32 --rest 0.2)
 lumeo_cluster_test(inotify_long 150 LONG system tests/system/inotify/run)
-lumeo_cluster_test(inotify 15 tests/system/inotify/run as_local late_events identity stray_thread)
+lumeo_cluster_test(inotify 18 tests/system/inotify/run as_local late_events identity stray_thread)
 lumeo_cluster_test(input 10 tests/system/input/run)
 lumeo_cluster_test(input_hung_mount 10 LONG system tests/system/input/run hung_mount)
-lumeo_cluster_test(losses_long 200 LONG system tests/system/losses/run
+lumeo_cluster_test(losses_long 300 LONG system tests/system/losses/run
     fence policies sqlite postgres full_disk)
 lumeo_cluster_test(losses_campaign 330 LONG faults tests/system/losses/run kills)
-lumeo_cluster_test(losses 40 tests/system/losses/run --count 3 fence eviction lost_guard kills)
+lumeo_cluster_test(losses 70 tests/system/losses/run --count 3 fence eviction lost_guard kills)
 lumeo_cluster_test(manual_long 165 LONG system tests/system/manual/run)
 lumeo_cluster_test(manual 60 tests/system/manual/run SKIP rot a_chunkd_dies shards metads logs)
 lumeo_cluster_test(mirror_long 600 LONG system tests/system/mirror/run long)

@@ -23,6 +23,7 @@ JOBS = {
               tar -cf second.tar --sort=name --remove-files tree; ls -A $LOCAL""",
     "appends": """for line in {1..200}; do echo $line >>lines; done & program appends; wait $!
                   on_both shared_appends first second; sort -s -k1,1 -o log log""",
+    "large_writes": "program large_writes",
     "edits": "program edits",
     # The index has inode numbers and times.
     "git": """export GIT_{AUTHOR,COMMITTER}_{NAME=A,EMAIL=a@b,DATE='1000000000 +0000'}

@@ -154,7 +154,9 @@ class Host:
         except BaseException as error:
             self.progress.failed.set()
             log = "\n".join(Path(self.mount.log).read_text().splitlines()[-15:])
-            error.add_note(f"in turn {turn} on {self.name}, with {self.kind}:\n{log}")
+            state = sh(f"""timeout 10 cat {self.name}/.lumeofs/mount
+                           timeout 10 lumeofs sync {self.name}""", status=None)
+            error.add_note(f"in turn {turn} on {self.name}, with {self.kind}:\n{log}\n{state}")
             raise
         results.put((self.counts, self.pauses))
 

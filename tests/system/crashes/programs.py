@@ -82,6 +82,18 @@ def shared_appends(writer):
             write(log.fileno(), f"{writer} {step:03} {'x' * dice.randrange(2_000)}\n".encode())
 
 
+def large_writes():
+    """The client reads each into a new buffer. If a kill meets a page fault in that read, the
+    kernel fails the request."""
+    file, data = os.open("large", os.O_WRONLY | os.O_CREAT), dice.randbytes(400_000)
+    for step in range(300):
+        start = dice.randrange(100_000)
+        write(file, data[start:start + dice.randint(70_000, 300_000)], dice.randrange(100) << 18)
+        if step % 20 == 0:
+            time.sleep(0.01)
+    os.close(file)
+
+
 def edits():
     """Each call would fail, or have another result, if it ran twice."""
     os.mkdir("0")
@@ -205,5 +217,5 @@ def sqlite(mode):
     database.close()
 
 
-PROGRAMS = tree, appends, shared_appends, edits, unlinked, mapped, counter, sqlite
+PROGRAMS = tree, appends, shared_appends, large_writes, edits, unlinked, mapped, counter, sqlite
 {program.__name__: program for program in PROGRAMS}[sys.argv[1]](*sys.argv[3:])
