@@ -13,6 +13,7 @@
 #include <string>
 
 #include "fuse/guard/device_gate.h"
+#include "fuse/kernel/resident.h"
 
 namespace lumeofs::fusefs {
 namespace {
@@ -81,10 +82,7 @@ Status SharedMemory::grow(size_t size) {
 
 bool SharedMemory::reserve(std::span<uint8_t> part) const {
     if (fallocate(fd(), 0, part.data() - bytes_.data(), std::ssize(part)) != 0) return false;
-    constexpr size_t kSmallestPage = 4'096;
-    volatile uint8_t* const touched = part.data();
-    for (size_t at = 0; at < part.size(); at += kSmallestPage) touched[at] = touched[at];
-    touched[part.size() - 1] = touched[part.size() - 1];
+    map_for_writing(part);
     return true;
 }
 

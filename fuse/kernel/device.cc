@@ -16,6 +16,7 @@
 #include "common/admin/mount_upgrade.h"
 #include "common/base/log.h"
 #include "fuse/kernel/convert.h"
+#include "fuse/kernel/resident.h"
 
 namespace lumeofs::fusefs {
 namespace {
@@ -291,6 +292,8 @@ bool expire_name(int fd, uint64_t directory, const std::string& name) {
 }
 
 ssize_t send_reply(int fd, const iovec* parts, int count) {
+    for (const iovec& part : std::span(parts, static_cast<size_t>(count)))
+        map_for_reading({static_cast<const uint8_t*>(part.iov_base), part.iov_len});
     const ssize_t written = writev(fd, parts, count);
     if (written >= 0 || errno == ENOENT || errno == ENODEV) return written;
     const int refusal = errno;

@@ -17,6 +17,7 @@
 #include "fuse/guard/device_gate.h"
 #include "fuse/guard/request_journal.h"
 #include "fuse/kernel/queue_lap.h"
+#include "fuse/kernel/resident.h"
 #include "fuse/serving/bulk_copies.h"
 #include "fuse/serving/control_channel.h"
 #include "fuse/serving/kubelet_waits.h"
@@ -203,8 +204,9 @@ Task Session::after_earlier(Task done) {
 }
 
 void Session::prepare_buffer() {
-    if (std::exchange(buffer_taken_, false) || receive_buffer_.empty())
-        receive_buffer_ = Buffer::allocate(kReceiveBytes + kRoomAfterWrite);
+    if (!std::exchange(buffer_taken_, false) && !receive_buffer_.empty()) return;
+    receive_buffer_ = Buffer::allocate(kReceiveBytes + kRoomAfterWrite);
+    map_for_writing(receive_buffer_.mutable_view().first(kReceiveBytes));
 }
 
 // False: nothing is there, or the session has ended.
