@@ -170,7 +170,7 @@ TEST_CASE("appends to a shared log go to its new end once, wherever the replay c
 }
 
 TEST_CASE("a conflict is noticed wherever the replay crashes (J4)") {
-    for (uint64_t point = 0; point < 2 * 24; point += short_or_long(5, 1)) {
+    for (uint64_t point = 0; point < short_or_long(12, 48); point += short_or_long(2, 1)) {
         CAPTURE(point);
         Crashing t;
         const Crashing::File file = with_unwritten(t, "file", Crashing::kWrite);
@@ -196,6 +196,8 @@ TEST_CASE("a chunk write of the crashed client that arrives late is fenced") {
         for (size_t i = 0; i < Cluster::kChunkds; ++i)
             t.cluster.network.slow(t.host.id(), Cluster::chunkd_id(i), delay);
     };
+    const auto writer = [&] { return t.process().vfs->parts().meta().writer(); };
+    const auto old_writer = writer();
     delay_writes(4 * kSecond);
     t.write(file, 0, Bytes(kOurs.size(), 5));
     t.send<bool>(file.ino, [=](Vfs& vfs, const Caller& as, const Done<bool>& done) {
@@ -207,6 +209,8 @@ TEST_CASE("a chunk write of the crashed client that arrives late is fenced") {
     const Nanos crashed_at = t.cluster.now();
     t.write(file, 0, kOurs);
     t.close(file);
+    // The primary also drops a write that is older than one that it has taken.
+    CHECK(writer() != old_writer);
     REQUIRE(t.cluster.now() - crashed_at < 3 * kSecond);
     t.cluster.run_for(5 * kSecond);
     check_undisturbed(t);

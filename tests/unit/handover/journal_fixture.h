@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Crashing: a program on a mount that is restarted after each crash, beside a mount of another host.
+// Crashing: a program on a mount that is restarted after each crash, and a mount of another host.
 // A call that fails is noted in `transcript`, so that runs can be compared.
 #pragma once
 

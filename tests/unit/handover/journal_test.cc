@@ -143,7 +143,7 @@ void store_into_mapping(Crashing& t) {
     t.close(file);
 }
 
-// Whatever should have ended with the program.
+// The state that should have ended with the program.
 std::string leftovers(Crashing& t) {
     if (!t.host.is_serving()) return "it does not serve\n";
     const ClientStatus now = t.status();
