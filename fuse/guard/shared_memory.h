@@ -23,7 +23,7 @@ public:
     ~SharedMemory();
 
     Status grow(size_t size);  // the bytes may move
-    // For an unused part of bytes(). Reserved memory is mapped already; released memory reads as zeroes.
+    // For an unused part of bytes(). Reserved memory is mapped, and released memory is zeroed.
     bool reserve(std::span<uint8_t> part) const;
     void release(std::span<uint8_t> part) const;
     std::span<uint8_t> bytes() const { return bytes_; }

@@ -14,7 +14,6 @@
 #include "common/base/log.h"
 #include "common/env/daemon.h"
 #include "fuse/callers/group_lookup.h"
-#include "fuse/guard/device_gate.h"
 #include "fuse/guard/request_journal.h"
 #include "fuse/kernel/queue_lap.h"
 #include "fuse/kernel/resident.h"
@@ -71,12 +70,6 @@ Session::~Session() {
     events_.reset();
     telling_.reset();
     if (session_) fuse_session_destroy(session_);
-}
-
-ssize_t Session::read_request(int fd, void* into, size_t size, void* user) {
-    const MutableView buffer(static_cast<uint8_t*>(into), std::min(size, kReceiveBytes));
-    RequestJournal* journal = static_cast<Session*>(user)->journal_.get();
-    return journal ? journal->receive(fd, buffer) : read_through_gate(fd, {{into, buffer.size()}});
 }
 
 // The kernel may keep names for long only if it was seen to give one back.

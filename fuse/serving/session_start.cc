@@ -86,6 +86,12 @@ Status Session::initialize() {
     return {};
 }
 
+ssize_t Session::read_request(int fd, void* into, size_t size, void* user) {
+    const MutableView buffer(static_cast<uint8_t*>(into), std::min(size, kReceiveBytes));
+    RequestJournal* journal = static_cast<Session*>(user)->journal_.get();
+    return journal ? journal->receive(fd, buffer) : read_through_gate(fd, {{into, buffer.size()}});
+}
+
 // The first reply is INIT's.
 ssize_t Session::write_reply(int fd, iovec* parts, int count, void* user) {
     auto* self = static_cast<Session*>(user);
