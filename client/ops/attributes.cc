@@ -156,13 +156,6 @@ void Attributes::setattr(const Caller& caller,
                          const SetAttrs& attrs,
                          Done<Attr> done) {
     if (attrs.size && *attrs.size > kFileSizeLimit) return done(Errc::fbig);
-    if (meta_.recorder().is_inherited(caller.request)) {
-        const auto answered = [=, this](const MetaAnswer& answer) {
-            answer.status.is_ok() ? getattr(caller, ino, done) : done(answer.status);
-        };
-        const Task retry = [=, this] { setattr(caller, ino, attrs, done); };
-        if (changes_.answer_inherited(caller, Effect::attributes, retry, answered)) return;
-    }
     if (attrs.atime || attrs.atime_now) atimes_.forget(ino);
     if (attrs.size || attrs.mtime_now) {
         const bool wholly = attrs.size.value_or(0) == 0;
@@ -176,6 +169,14 @@ void Attributes::setattr(const Caller& caller,
                 losses.created(ino, before);
             done(attr);
         };
+    }
+    // A truncation by the crashed client also ends marks and fences.
+    if (meta_.recorder().is_inherited(caller.request)) {
+        const auto answered = [=, this](const MetaAnswer& answer) {
+            answer.status.is_ok() ? getattr(caller, ino, done) : done(answer.status);
+        };
+        const Task retry = [=, this] { setattr(caller, ino, attrs, done); };
+        if (changes_.answer_inherited(caller, Effect::attributes, retry, answered)) return;
     }
     if (attrs.size) return set_size_in_order(caller, ino, attrs, done);
     const InodePtr inode = inodes_.find(ino);

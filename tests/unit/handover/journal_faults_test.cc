@@ -277,6 +277,23 @@ TEST_CASE("changes that cannot be replayed are saved, and their author is fenced
     CHECK(t.contents("lost+found-1000/dir/new").size() == (is_saved ? 100 : 0));
 }
 
+TEST_CASE("a truncation that a crash interrupts still ends the fence of its file") {
+    for (uint64_t point = 0; point < 8; ++point) {
+        CAPTURE(point);
+        Crashing t;
+        const Crashing::File file = with_unwritten(t, "file", Crashing::kWrite);
+        crash_for_long()(t, [&] { t.write_elsewhere(file.ino, kTheirs); });
+        t.close(file);
+        REQUIRE(t.take_error() == Errc::io);
+        t.cluster.run_for(10 * kSecond);
+        REQUIRE(t.status().fences.size() == 1);
+        t.host.plan({point, true});
+        t.truncate(file.ino, 0);
+        CHECK(t.take_error() == Errc::ok);
+        CHECK(aftermath(t).starts_with("fences 0 refused false"));
+    }
+}
+
 TEST_CASE("fatal signals that are far apart do not add up (J5)") {
     Crashing t;
     const Crashing::File file = with_unwritten(t, "file", Crashing::kWrite);
