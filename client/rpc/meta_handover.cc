@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "client/rpc/meta_client.h"
+#include "common/wire/codec.h"
 #include "common/wire/footprint.h"
 #include "common/wire/handover.h"
 
@@ -23,6 +24,10 @@ void MetaClient::save(wire::SavedClientT* state) const {
     saved.writer = session_.writer;
     saved.slots = slots_.sequences();
     saved.attach_number = search_.question;
+    if (!exported_) return;
+    wire::MetaReplyT rule;
+    rule.exported = std::make_unique<wire::ExportT>(*exported_);
+    saved.exported = wire::encode<wire::MetaReply>(rule);
 }
 
 void MetaClient::restore(const wire::SavedClientT& state) {
@@ -41,6 +46,8 @@ void MetaClient::restore(const wire::SavedClientT& state) {
     session_.writer = saved.writer;
     slots_.restore(saved.slots);
     search_.question = saved.attach_number;
+    if (auto rule = wire::decode<wire::MetaReply>(saved.exported))
+        exported_ = std::move(rule->exported);
     if (!saved.has_crashed) return;
     session_.crashed_writer = saved.writer;
     session_.can_be_continued = search_.is_suspended = true;

@@ -2,6 +2,7 @@
 // A mount passes between clients on a simulated cluster: in a live upgrade (U1, U2), and
 // after a crash (U3).
 #include "client/saved_losses.h"
+#include "common/wire/codec.h"
 #include "tests/unit/handover/fixture.h"
 
 namespace lumeofs::client_test {
@@ -26,6 +27,22 @@ void upgrade_with_faults(Succession& t, Prng& random) {
 }
 
 }  // namespace
+
+TEST_CASE("a successor applies the export rule before it has attached, and passes it on") {
+    Succession t;
+    const wire::SavedClientT state = t.suspend();
+    wire::MetaReplyT rule;
+    rule.exported = std::make_unique<wire::ExportT>();
+    rule.exported->read_only = true;
+    state.session->exported = wire::encode<wire::MetaReply>(rule);
+    const std::unique_ptr<Namer> next = t.new_client();
+    StateTransfer(*next->vfs).resume(state);
+    REQUIRE(next->vfs->exported() != nullptr);
+    CHECK(next->vfs->exported()->read_only);
+    wire::SavedClientT again;
+    next->vfs->parts().meta().save(&again);
+    CHECK(again.session->exported == state.session->exported);
+}
 
 TEST_CASE("data, unlinked files and locks survive upgrades, failed ones and elections (U1, U2)") {
     for (uint64_t seed = 1; seed <= 8; ++seed) {
