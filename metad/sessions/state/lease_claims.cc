@@ -58,9 +58,7 @@ std::vector<SessionId> LeaseTable::obstacles(const Inode& inode,
     const ChunkSpan wanted = span_of(inode, waiter);
     for (const auto& [session, holder] : inode.holders) {
         if (session == waiter.session || !holder.span.overlaps(wanted)) continue;
-        const bool has_yielded_to_it =
-            waiter.yielded.contains(session) || planted_bug("metad.yields_to_all");
-        if (holder.has_yielded && has_yielded_to_it) continue;
+        if (holder.has_yielded && waiter.yielded.contains(session)) continue;
         if (minds_fenced || !cut_off_.contains(session)) found.push_back(session);
         if (found.size() == most) break;
     }
