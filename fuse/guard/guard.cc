@@ -55,6 +55,7 @@ private:
     void publish(const ClientProcess& process, const GuardPacket& serving);
     void introduce(ClientProcess& process, Kind kind, const std::string& text);
     void wait_for_events();
+    void expire_pages();
     void take_signals();
     void on_client(GuardPacket packet);
     Status mount(unsigned long flags);
@@ -95,8 +96,7 @@ std::optional<int> Guard::run() {
         take_signals();
         const bool has_ended = client_.has_ended();
         while (auto packet = client_.link().receive_now()) on_client(std::move(*packet));
-        if (serving_ && serving_->fds[kStateSlot] && !is_stopping_)
-            page_expiry_.check(*serving_, connection_->device(), has_ended);
+        expire_pages();
         if (has_ended && !restart()) return give_up();
         watch_successor();
         if (has_handed_over_) return std::nullopt;
@@ -157,6 +157,13 @@ void Guard::wait_for_events() {
         if (pid == client_.pid()) client_.reaped(status);
         if (successor_ && pid == successor_->process.pid()) successor_->process.reaped(status);
     }
+}
+
+// Only if a thread that waits in the kernel can be set free.
+void Guard::expire_pages() {
+    if (!serving_ || !serving_->fds[kStateSlot] || is_stopping_) return;
+    if (connection_->abort_file() >= 0 || can_mount(options_))
+        page_expiry_.check(*serving_, connection_->device());
 }
 
 void Guard::take_signals() {

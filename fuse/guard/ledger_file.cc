@@ -19,7 +19,8 @@ size_t gate_for(const InitFlags& flags) { return flags.resends() ? 0 : RequestJo
 Result<SharedMemory> LedgerLayout::create_file(const InitFlags& flags, size_t journal_bytes) {
     LedgerLayout layout;
     layout.gate_ = gate_for(flags);
-    layout.sizes_ = {journal_bytes, flags.resends() ? 0 : RequestJournal::kLargeBytes};
+    layout.sizes_ = {journal_bytes,
+                     flags.resends() || journal_bytes == 0 ? 0 : RequestJournal::kLargeBytes};
     const size_t size = layout.file_size(client::CrashLedger::kFirstRecords);
     LFS_ASSIGN(SharedMemory file, SharedMemory::create("lumeofs-ledger", size));
     std::memcpy(&file.bytes()[layout.gate_ + kSizesInGate], &layout.sizes_, sizeof(Sizes));

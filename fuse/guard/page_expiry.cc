@@ -2,11 +2,12 @@
 #include "fuse/guard/page_expiry.h"
 
 #include <pthread.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
 #include <memory>
-#include <utility>
+#include <semaphore>
 #include <vector>
 
 #include "common/env/boot_clock.h"
@@ -18,25 +19,31 @@ namespace {
 constexpr size_t kThreadsMax = 64;
 
 struct Files {
-    OwnedFd device;
+    int device = -1;
     std::vector<InodeId> inodes;
     std::atomic<size_t> next = 0;
+    std::binary_semaphore has_device{0};  // the latest thread, in a table of its own
 };
 
 // An invalidation waits for a page that the client has yet to read, so it needs a thread. That
-// takes no lock but malloc's, so the guard can still fork.
+// takes no lock but malloc's, so the guard can still fork. It may outlast a killed guard, and must
+// not keep the descriptors by which others learn of that death.
 void* invalidate(void* argument) {
     const std::unique_ptr<std::shared_ptr<Files>> owner(
         static_cast<std::shared_ptr<Files>*>(argument));
     Files& files = **owner;
+    const auto device = static_cast<unsigned>(files.device);
+    const bool is_apart = close_range(device + 1, ~0U, CLOSE_RANGE_UNSHARE) == 0;
+    if (is_apart) close_range(0, device - 1, 0);
+    files.has_device.release();
     for (size_t at = files.next++; at < files.inodes.size(); at = files.next++)
-        invalidate_pages(files.device.get(), files.inodes[at].value);
+        invalidate_pages(files.device, files.inodes[at].value);
     return nullptr;
 }
 
 }  // namespace
 
-void PageExpiry::check(const GuardPacket& serving, int device, bool has_died) {
+void PageExpiry::check(const GuardPacket& serving, int device) {
     const Bytes& init = serving.message.init_request;
     if (serving.message.ledger_version != client::CrashLedger::kVersion) return;
     const auto file = SharedMemory::map(OwnedFd::copy_of(serving.fds[kStateSlot].get()));
@@ -47,10 +54,9 @@ void PageExpiry::check(const GuardPacket& serving, int device, bool has_died) {
     if (!layout) return;
     const auto records = layout->records(*file);
     const Nanos deadline = client::CrashLedger::page_deadline(records);
-    if (!has_died && time_since_boot() < deadline) return;
-    if (std::exchange(expired_, deadline) == deadline) return;
+    if (time_since_boot() < deadline || deadline == expired_) return;
     const auto files = std::make_shared<Files>();
-    files->device = OwnedFd::copy_of(device);
+    files->device = device;
     files->inodes = client::CrashLedger::files_that_expire(records);
     for (size_t i = 0; i < std::min(files->inodes.size(), kThreadsMax); ++i) {
         auto argument = std::make_unique<std::shared_ptr<Files>>(files);
@@ -58,7 +64,9 @@ void PageExpiry::check(const GuardPacket& serving, int device, bool has_died) {
         if (pthread_create(&thread, nullptr, invalidate, argument.get()) != 0) return;
         std::ignore = argument.release();
         pthread_detach(thread);
+        files->has_device.acquire();
     }
+    expired_ = deadline;
 }
 
 }  // namespace lumeofs::fusefs

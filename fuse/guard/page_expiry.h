@@ -11,7 +11,7 @@ namespace lumeofs::fusefs {
 class PageExpiry {
 public:
     // `serving` is the client's message of that kind, with its ledger.
-    void check(const GuardPacket& serving, int device, bool has_died);
+    void check(const GuardPacket& serving, int device);
 
 private:
     Nanos expired_ = 0;  // the last deadline that was acted on

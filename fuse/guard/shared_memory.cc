@@ -55,6 +55,7 @@ Result<SharedMemory> SharedMemory::map(OwnedFd file) {
     const auto size = static_cast<size_t>(found.st_size);
     void* const at = mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED, file.get(), 0);
     if (at == MAP_FAILED) return no_shared_memory();  // NOLINT(performance-no-int-to-ptr)
+    madvise(at, size, MADV_DONTDUMP);                 // a core dump would fill all its holes
     SharedMemory memory;
     memory.file_ = std::move(file);
     memory.bytes_ = {static_cast<uint8_t*>(at), size};

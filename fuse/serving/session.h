@@ -240,7 +240,7 @@ private:
     void let_unmount();
     void start_notifier();
     Status initialize();
-    Status create_ledger_memory();
+    Status create_ledger_memory(bool has_journal = true);
     void start_ledger();
     void arrived(pid_t pid);
     void watch(Request& request);  // it was not answered at once, and may be interrupted

@@ -246,9 +246,10 @@ void Session::restore_journal() {
 }
 
 // The ledger's own mapping moves when it grows, so each other part has one that stays.
-Status Session::create_ledger_memory() {
+Status Session::create_ledger_memory(bool has_journal) {
     if (ledger_memory_.fd() >= 0) return {};
-    const size_t journal_bytes = client::Journal::memory_for(options_.client.dirty_limit);
+    const size_t journal_bytes =
+        has_journal ? client::Journal::memory_for(options_.client.dirty_limit) : 0;
     LFS_ASSIGN(SharedMemory memory, LedgerLayout::create_file(init_flags_, journal_bytes));
     LFS_ASSIGN(const LedgerLayout layout, LedgerLayout::of(memory, init_flags_));
     LFS_ASSIGN(SharedMemory gate, SharedMemory::map(OwnedFd::copy_of(memory.fd())));
@@ -260,6 +261,7 @@ Status Session::create_ledger_memory() {
     }
     install_device_gate(std::move(gate), layout.gate_offset());
     loop_.run_and_wait([&] {
+        if (!has_journal) return;
         changes_ =
             &client::Journal::install(vfs_.parts(), layout.journal_memory(std::move(changes)));
     });
@@ -269,12 +271,15 @@ Status Session::create_ledger_memory() {
 
 void Session::start_journal() {
     if (!options_.restarts || options_.auto_unmount) return;
-    if (const Status created = create_ledger_memory(); !created.is_ok())
+    const Status whole = create_ledger_memory();
+    if (whole.is_ok()) return;
+    LFS_LOG(warn, "there is no journal, so a crash of this client loses changes: {}", whole.text());
+    if (const Status created = create_ledger_memory(false); !created.is_ok())
         LFS_LOG(warn, "a crashed client will not be restarted: {}", created.text());
 }
 
 void Session::start_ledger() {
-    if (!changes_) return;
+    if (ledger_memory_.fd() < 0) return;
     if (journal_) {
         for (const Bytes& request : inherited_) journal_->add(request);
         if (!upgrade_.inherited_request().empty()) journal_->add(upgrade_.inherited_request());
