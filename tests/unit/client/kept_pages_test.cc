@@ -148,7 +148,7 @@ TEST_CASE("kept pages: they go when the session's leases expire") {
     for (const uint32_t flags : {0U, 2U, OpenMode::kExecute}) {
         CAPTURE(flags);
         CachedFile t(flags);
-        t.cluster.run_for(kMinute);
+        t.cluster.run_for(flags == 2 ? kSecond : kMinute);  // an idle write lease is returned
         CHECK(t.evictions == 0);
         CHECK(t.kept == t.kSize);
         t.local.cut_off();

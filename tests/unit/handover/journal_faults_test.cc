@@ -102,7 +102,7 @@ TEST_CASE("a file that another host writes during a crash goes to the recovery d
         absence(t, [&] { t.write_elsewhere(file.ino, kTheirs); });
         t.close(file);
         CHECK(t.take_error() == Errc::io);
-        const std::string end = aftermath(t);
+        std::string end = aftermath(t);
         CHECK(t.contents(file.ino) == kTheirs);
         CHECK(t.contents("lost+found-1000/file") == kOurs);
         return end;
@@ -116,7 +116,7 @@ TEST_CASE("a name that another host takes during a crash sets the rest of the lo
         t.save(dir, "claim", 100);
         t.save(dir, "after", 6'000);
         absence(t, [&] { REQUIRE(t.other.file(dir, "claim", 50).is_ok()); });
-        const std::string end = aftermath(t);
+        std::string end = aftermath(t);
         CHECK(end.starts_with("fences 1 refused true"));
         CHECK(t.other.find(dir, "before").is_ok());
         CHECK(t.contents("dir/claim").size() == 50);
@@ -135,7 +135,7 @@ TEST_CASE("a lock that another host takes during a crash stops the writes that i
             t.cluster.run_for(kClientLease + 2 * kSecond);
             REQUIRE_FALSE(t.is_locked(lock.ino, 0));
         });
-        const std::string end = aftermath(t);
+        std::string end = aftermath(t);
         CHECK(end.find("refused true") != std::string::npos);
         CHECK(t.contents(file.ino) == Bytes(10, 1));
         CHECK(t.contents("lost+found-1000/file") == kOurs);

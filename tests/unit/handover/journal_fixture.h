@@ -51,7 +51,7 @@ struct Crashing {
     // The result is set once the program has its answer.
     template <typename T>
     std::shared_ptr<std::optional<Result<T>>> send(InodeId ino, Call<T> call) {
-        const auto answer = std::make_shared<std::optional<Result<T>>>();
+        auto answer = std::make_shared<std::optional<Result<T>>>();
         const auto request = [=, this](Vfs& vfs, const StatusDone& done) {
             Caller sender = caller;
             sender.request = host.request_id();
@@ -331,7 +331,7 @@ struct Crashing {
             const Attr attr = *other.find(dir, name);
             const std::string bytes = S_ISREG(attr.mode) ? describe(contents(attr.ino)) : "";
             text += fmt::format("{}/{}: {} {}\n", path, name, describe(attr), bytes);
-            if (S_ISDIR(attr.mode)) text += tree(attr.ino, path + "/" + name);
+            if (S_ISDIR(attr.mode)) text += tree(attr.ino, fmt::format("{}/{}", path, name));
         }
         return text;
     }
