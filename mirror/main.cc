@@ -6,6 +6,7 @@
 
 #include <cstdio>
 
+#include "common/base/log.h"
 #include "common/base/quantities.h"
 #include "common/base/version.h"
 #include "common/base/volume_words.h"
