@@ -84,7 +84,8 @@ void Locks::ask(const Caller& caller, InodeId ino, Lock lock, LockWish wish, Don
 
 void Locks::unlock(InodeId ino, const Lock& range, const StatusDone& done) {
     const auto file = files_.find(ino);
-    if (file == files_.end() || !file->second.held.weakens(range)) return done(Status());
+    if (file == files_.end() || !file->second.held.weakens(range))
+        return after_earlier_unlocks(ino, [done] { done(Status()); });
     if (!fits(file->second.held, 0, range)) return done(Status(Errc::nolck));
     set(ino, range);
     released_[ino] = loop_.now();
@@ -98,7 +99,7 @@ bool Locks::ends_writing(InodeId ino, Lock range) const {
 
 void Locks::descriptor_closed(InodeId ino, HandleId handle, uint64_t owner, const Task& done) {
     const auto found = files_.find(ino);
-    if (found == files_.end()) return done();
+    if (found == files_.end()) return after_earlier_unlocks(ino, done);
     File& file = found->second;
     const Lock everything{.owner = owner};
     const bool gone = file.held.has_owner(everything);
@@ -110,7 +111,12 @@ void Locks::descriptor_closed(InodeId ino, HandleId handle, uint64_t owner, cons
         return std::get<0>(one.first) == handle;
     });
     if (may_go) file.closing_until = loop_.now() + kLastCloseLate;
-    gone || may_go ? changed(ino, done) : done();
+    gone || may_go ? changed(ino, done) : after_earlier_unlocks(ino, done);
+}
+
+// A crashed client may have carried this call out without telling the leader.
+void Locks::after_earlier_unlocks(InodeId ino, const Task& done) {
+    released_.contains(ino) && !meta_.lease_valid() ? changed(ino, done) : done();
 }
 
 void Locks::handle_closed(InodeId ino, HandleId handle) {

@@ -104,6 +104,7 @@ private:
     wire::LocksT declaration(InodeId ino, const File& file) const;
     void on_answer(InodeId ino, uint64_t serial, const MetaAnswer& answer);
     void settle(InodeId ino, uint64_t number, Errc verdict, const Lock& obstacle = {});
+    void after_earlier_unlocks(InodeId ino, const Task& done);
     void when_told(File& file, const Task& done);
     void confirm(File& file, uint64_t serial);
     void time_out_waiters();  // with `soft`, while no leader answers
