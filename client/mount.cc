@@ -56,11 +56,11 @@ void report_load(const RequestStats& stats, const Inodes& inodes, wire::RenewT* 
 void report_losses(const Losses& losses, const LossKeeper& keeper, wire::RenewT* renewal) {
     renewal->lost_in_crash = losses.counts().lost_in_crash;
     for (const InodeId ino : keeper.marked()) renewal->marked.push_back(ino.value);
-    for (const FenceStatus& fence : keeper.fences()) {
+    for (const FenceStatus& fence : losses.fences()) {
         if (renewal->fences.size() == kFencesReported) break;
         auto& one = *renewal->fences.emplace_back(std::make_unique<wire::LossFenceT>());
         one.uid = fence.author.uid;
-        one.group = fence.group;
+        one.group = fence.group_text();
         for (const InodeId ino : fence.inodes) one.inodes.push_back(ino.value);
         one.count = fence.count;
         one.stops_removal = fence.stops_removal;
@@ -329,7 +329,10 @@ void Mount::sync_all(const Caller& caller, StatusDone done) {
     });
 }
 
-void Mount::flush_all(const Task& done) { flusher_.flush_each(Inodes::Table(inodes_.all()), done); }
+void Mount::flush_all(const Task& done) {
+    for (const auto& [ino, inode] : inodes_.all()) inode->unwritten.output_ended();
+    flusher_.flush_each(Inodes::Table(inodes_.all()), done);
+}
 
 void Mount::on_recall(const wire::RecallT& recall) {
     using Kind = wire::RecallKind;
@@ -542,7 +545,7 @@ ClientStatus Mount::status() const {
     status.sessions_lost += status.locks_lost;
     status.recovery_pending = salvage.pending();
     status.late_errors = losses.late_errors;
-    status.fences = loss_keeper.fences();
+    status.fences = inodes_.losses().fences();
     status.marked = loss_keeper.marked();
     status.changes_logged = known_names_.log().size();
     status.changes_lost = known_names_.log().changes_lost();

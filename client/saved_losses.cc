@@ -47,7 +47,7 @@ bool has_exposures(const wire::SavedClientT& state) {
 void restore_losses(const wire::SavedClientT& state, Losses* losses) {
     if (!state.losses) return;
     for (const auto& one : state.losses->records) {
-        if (one->kind == 0 || one->kind > static_cast<uint8_t>(LossKind::refusal)) continue;
+        if (one->kind == 0 || one->kind > static_cast<uint8_t>(LossKind::barrier_told)) continue;
         const auto kind = static_cast<LossKind>(one->kind);
         losses->restore({kind, InodeId{one->ino}, one->handle, one->thread, {one->group, one->uid}},
                         {one->flags, static_cast<Errc>(one->errc), one->number});

@@ -32,7 +32,6 @@
 #include "common/env/local_address.h"
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
-#include "fuse/callers/author_search.h"
 #include "fuse/guard/host_order.h"
 #include "fuse/guard/shared_guard.h"
 #include "fuse/inotify/inotify_events.h"
@@ -476,8 +475,6 @@ int run(MountOptions options, GuardLink& guard, GuardPacket& start) {
     client_options.keys = *keys;
     ThreadInspector inspector(loop);
     client_options.inspect_thread = std::ref(inspector);
-    AuthorSearch authors(loop, getppid());
-    client_options.find_author = std::ref(authors);
     MountFlags flags(options, !is_first);
     Session* mounted = nullptr;
     const auto flags_now = [&] { return flags.at_request(mounted ? mounted->requests() : 0); };

@@ -19,7 +19,6 @@
 #include "common/env/await.h"
 #include "common/env/daemon.h"
 #include "common/env/posix_file_system.h"
-#include "fuse/callers/author_search.h"
 #include "fuse/guard/guard.h"
 #include "fuse/kernel/kernel_mount.h"
 #include "fuse/serving/session.h"
@@ -62,8 +61,6 @@ Status serve_mount(Cluster& cluster,
     RealLoop& loop = cluster.loop();
     client::ClientOptions its = options.client;
     its.deferred = [&] { return fusefs::deferred_by(options.mount_flags, options); };
-    auto authors = std::make_unique<fusefs::AuthorSearch>(loop, getppid());
-    its.find_author = std::ref(*authors);
     std::unique_ptr<client::Vfs> vfs;
     Status status = await<Status>(loop, [&](auto done) {
         vfs = std::make_unique<client::Vfs>(loop, cluster.transport(), Prng(system_random()), its);
@@ -78,10 +75,7 @@ Status serve_mount(Cluster& cluster,
         }
         session.unmount();
     }
-    loop.run_and_wait([&] {
-        vfs.reset();
-        authors.reset();
-    });
+    loop.run_and_wait([&] { vfs.reset(); });
     return status;
 }
 

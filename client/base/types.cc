@@ -6,8 +6,6 @@
 #include <algorithm>
 #include <cstring>
 
-#include "common/base/text.h"
-
 namespace lumeofs::client {
 
 void ReadData::join() {
@@ -33,14 +31,17 @@ std::vector<DataRange> all_but(std::vector<DataRange> taken, DataRange whole) {
     return rest;
 }
 
+std::string FenceStatus::group_text() const {
+    return author.group == 0 ? "" : fmt::format("control group {}", author.group);
+}
+
 std::string FenceStatus::text() const {
-    constexpr size_t kGroupNameMax = 256;
     std::string numbers;
     for (const InodeId ino : inodes) numbers += " " + ino.to_string();
     return fmt::format(
         "user {}{} has lost changes to inode{}{}{}, and {} {}rename or link files",
         author.uid,
-        group.empty() ? "" : " in " + excerpt(group, kGroupNameMax),
+        author.group == 0 ? "" : " in " + group_text(),
         count == 1 ? "" : "s",
         numbers,
         count > inodes.size() ? fmt::format(" and {} more", count - inodes.size()) : "",

@@ -328,9 +328,6 @@ struct ClientOptions {
     // Unset: no write call is split.
     std::function<void(int32_t pid, std::function<void(ThreadState)>)> inspect_thread;
     OnLoss on_loss = OnLoss::go_on;
-    // Answers on the loop with the name of the author's group, or with nothing once it is certain
-    // that the author has no process left. Unset: authors never leave.
-    std::function<void(Author, std::function<void(std::optional<std::string>)>)> find_author;
     std::function<void(DirectoryNews)> follow;  // unset: this client is not told
     std::function<std::vector<uint64_t>(size_t most)> directories;  // that the kernel has
     std::function<Atime(bool directory)> atime = [](bool) { return Atime::never; };
@@ -356,13 +353,14 @@ struct OpStatus {
 // The losses for which one author is fenced.
 struct FenceStatus {
     Author author;
-    std::string group;            // its name; "" = not known
     std::vector<InodeId> inodes;  // the first of the files and directories that lost changes
     uint64_t count = 0;           // of them all
     bool stops_removal = false;   // beside renames and links
     bool stops_creation = false;
+    bool has_lost_names = false;  // so it does not end with its files
     bool binds_all = false;
 
+    std::string group_text() const;  // "" if the group is not known
     std::string text() const;
 };
 

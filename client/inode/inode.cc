@@ -68,6 +68,9 @@ void Inode::adopt_grant(const wire::MetaReplyT& reply, bool shared) {
     const bool had_pages = has_exclusive_pages() && !retained.is_unknown();
     if (held) retained.lease_ended(PageVersion::of(held->attr));
     lease.granted(reply.lease, shared, ChunkSpan::of(reply));
+    const uint64_t known_version = (held ? held->attr : last_attr).data_version;
+    if (lease.partial() || !reply.attr || reply.attr->data_version != known_version)
+        unwritten.output_ended();
     if (lease.partial()) unwritten.leave_log();
     if (!again) {
         LFS_ASSERT(!dirty());

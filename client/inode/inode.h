@@ -162,6 +162,7 @@ struct Handle {
     std::optional<std::vector<Task>> awaiting_reopen;  // reads of a view's file, in a successor
 
     bool may_map() const { return (flags & OpenMode::kAccess) == 2; }  // and store
+    bool may_output() const { return (flags & (OpenMode::kAccess | OpenMode::kAppend)) == 1; }
     bool executes() const { return (flags & OpenMode::kExecute) != 0; }
     HandleKind kind() const {
         return {{writer, executes()}, may_map(), cached, (flags & OpenMode::kAppend) != 0};

@@ -16,7 +16,7 @@ enum class LossKind : uint8_t {
     // Exposures: acknowledged changes that are not durable yet.
     names = 1,  // of a directory, or of attributes
     data = 2,
-    appends = 3,
+    appends = 3,  // or attributes that go with the data
     // Consequences of a loss.
     fence = 4,
     mark = 5,
@@ -25,7 +25,7 @@ enum class LossKind : uint8_t {
     open_error = 8,     // for the next open of a file
     barrier_error = 9,  // for each user's next barrier
     barrier_told = 10,  // this user has had it
-    refusal = 11,       // this author could not read, rename or link the file
+    // Release 0.4.0 has used 11.
 };
 
 constexpr bool is_exposure(LossKind kind) { return kind <= LossKind::appends; }
@@ -42,11 +42,12 @@ struct LossKey {
 };
 
 struct LossEntry {
+    // Release 0.4.0 has used 4.
     static constexpr uint8_t kWriteOnly = 1;  // exposure: its handle is, and its loss would fence
     static constexpr uint8_t kOfNames = 2;    // fence, sync_error: a directory operation was lost
-    static constexpr uint8_t kReported = 4;   // fence of release 0.4.0: the last write has failed
     static constexpr uint8_t kOfWriter = 8;   // sync_error: its handle can still write
     static constexpr uint8_t kKeepsPending = 16;  // mark: InodeFlags::kDataPending stays too
+    static constexpr uint8_t kOutput = 32;        // exposure, mark: see L5
 
     uint8_t flags = 0;
     Errc error = Errc::io;

@@ -2,7 +2,6 @@
 #include "client/inode/losses.h"
 
 #include <algorithm>
-#include <set>
 #include <utility>
 
 #include "common/base/planted_bug.h"
@@ -11,12 +10,10 @@ namespace lumeofs::client {
 namespace {
 
 constexpr size_t kLossRecordsMax = size_t{256} * 1024;
-constexpr size_t kCreationsNoted = size_t{256} * 1024;
 constexpr size_t kInodesPerFence = 10;
 // In a directory's exposure: the new file's own record decides on a fence. All files share this
 // key, because each commit visits all records of its directory.
 constexpr HandleId kHandleOfEntry = UINT64_MAX;
-constexpr uint32_t kStoppingRenames = InodeFlags::kLostData | InodeFlags::kIncomplete;
 constexpr LossKind kExposures[] = {LossKind::names, LossKind::data, LossKind::appends};
 
 using Record = std::pair<LossKey, LossEntry>;
@@ -29,7 +26,8 @@ bool is_lack_of_space(Errc error) { return error == Errc::nospc || error == Errc
 
 bool stops(const LossEntry& fence, Losses::Act act) {
     switch (act) {
-        case Losses::Act::create: return fence.has(LossEntry::kOfNames);
+        case Losses::Act::create:
+            return !is_lack_of_space(fence.error) || fence.has(LossEntry::kOfNames);
         case Losses::Act::remove:
             return !is_lack_of_space(fence.error) || planted_bug("client.full_volume_fenced");
         case Losses::Act::rename:
@@ -48,14 +46,6 @@ uint8_t flags_of(const Handle& file) { return file.may_map() ? 0 : LossEntry::kW
 
 bool has_name(const Handle& file) { return !file.inode->held || file.inode->held->attr.nlink > 0; }
 
-LossKey refusal_of(const Caller& caller, InodeId ino) {
-    return {.kind = LossKind::refusal, .ino = ino, .author = caller.author};
-}
-
-void end_refusals(LossTable& lost, InodeId ino) {
-    lost.erase_if(lost.of(LossKind::refusal, ino), [](const auto&, const auto&) { return true; });
-}
-
 // The loss of these changes will fence nobody while their handle is open. Handle 0 means all.
 void stop_fencing(LossTable& exposed, LossKind kind, InodeId ino, HandleId handle = 0) {
     for (const auto& [key, entry] : exposed.of(kind, ino)) {
@@ -64,6 +54,10 @@ void stop_fencing(LossTable& exposed, LossKind kind, InodeId ino, HandleId handl
 }
 
 Status dead_handle() { return {Errc::io, "the session was ended"}; }
+
+Status fenced() {
+    return {Errc::io, "earlier changes were lost; see `lumeofs sync --accept-loss`"};
+}
 
 Status marked_file(Errc error) {
     return {error, "the file has lost data; write it anew, or `touch` it"};
@@ -98,12 +92,13 @@ void Losses::logged_creation(const Caller& caller,
 }
 
 // The author is the opener: that is the shell which goes on after a program has written.
-void Losses::buffered(const Caller& caller, const Handle& file, bool appends) {
+void Losses::buffered(const Caller& caller, const Handle& file, bool marks) {
     if (caller.recovers) return;
-    const LossKind kind = appends ? LossKind::appends : LossKind::data;
+    uint8_t flags = has_name(file) ? flags_of(file) : 0;
+    if (file.may_output() && file.inode->unwritten.is_output()) flags |= LossEntry::kOutput;
+    const LossKind kind = marks ? LossKind::data : LossKind::appends;
     exposed_.put({kind, file.ino, file.id, 0, file.author.value_or(caller.author)},
-                 {.flags = has_name(file) ? flags_of(file) : uint8_t{0},
-                  .number = file.inode->last_change()});
+                 {.flags = flags, .number = file.inode->last_change()});
 }
 
 void Losses::closed(const Handle& file) {
@@ -151,7 +146,6 @@ void Losses::data_renumbered(const Inode& inode) {
 }
 
 void Losses::removed(InodeId ino) {
-    end_refusals(lost_, ino);
     discarded(ino, counts_);
     for (const LossKind kind : {LossKind::data, LossKind::appends}) {
         exposed_.erase_if(exposed_.of(kind, ino),
@@ -176,10 +170,8 @@ void Losses::lose_data(const Inode& inode, Errc error, HandleId mapped) {
             for (const auto& [key, entry] : exposed_.of(kind, inode.ino))
                 lose(key, entry.flags, error, foreign_version);
         }
-        const LossEntry* mark = mark_of(inode.ino);
-        if (mark && inode.unwritten.mark() == PendingMark::kept)
-            lost_.put({LossKind::mark, inode.ino},
-                      {LossEntry::kKeepsPending, error, foreign_version});
+        if (is_marked(inode.ino) && inode.unwritten.mark() == PendingMark::kept)
+            put_mark(inode.ino, LossEntry::kKeepsPending, error, foreign_version);
     }
     if (inode.is_lost() || inode.opens.handles() == 0) return;
     for (const auto& [id, file] : handles_) {
@@ -228,16 +220,17 @@ void Losses::lose(const LossKey& exposure, uint8_t flags, Errc error, uint64_t f
     if (of_names) return;
     if (is_closed) put_error({LossKind::open_error, ino}, 0, error);
     if (exposure.kind != LossKind::data) return;
-    const LossEntry* earlier = mark_of(ino);
-    const bool keeps_pending =
-        may_go_unnoticed || (earlier && earlier->has(LossEntry::kKeepsPending));
-    lost_.put({LossKind::mark, ino},
-              {keeps_pending ? LossEntry::kKeepsPending : uint8_t{0}, error, foreign_version});
+    const uint8_t keeps_pending = may_go_unnoticed ? LossEntry::kKeepsPending : 0;
+    put_mark(ino, keeps_pending | (flags & LossEntry::kOutput), error, foreign_version);
+}
+
+void Losses::put_mark(InodeId ino, uint8_t flags, Errc error, uint64_t foreign_version) {
+    if (const LossEntry* earlier = mark_of(ino)) flags |= earlier->flags;
+    lost_.put({LossKind::mark, ino}, {flags, error, foreign_version});
 }
 
 void Losses::raise_fence(const LossKey& key, uint8_t flags, Errc error) {
     if (policy_ == OnLoss::go_on || planted_bug("client.loss_fences_nobody")) return;
-    if (!has(LossKind::fence)) created_after_.clear();
     LossEntry fence{flags, error, serial_of(counts_)};
     if (const LossEntry* earlier = lost_.find(key)) {
         if (earlier->has(LossEntry::kOfNames)) fence.flags |= LossEntry::kOfNames;
@@ -269,17 +262,9 @@ void Losses::fail_barriers(Errc error) {
 const Losses::Fences& Losses::distinct_fences() {
     if (std::exchange(distinct_at_, lost_.changes()) == lost_.changes()) return distinct_;
     distinct_.clear();
-    for (const auto& record : lost_.of(LossKind::fence)) {
-        const LossKey& key = record.first;
-        const LossEntry& fence = record.second;
-        const auto same = std::ranges::find_if(distinct_, [&](const auto& one) {
-            return one.first == key.author && one.second.flags == fence.flags &&
-                   one.second.error == fence.error;
-        });
-        if (same == distinct_.end()) {
-            distinct_.emplace_back(key.author, fence);
-        } else {
-            same->second.number = std::max(same->second.number, fence.number);
+    for (const auto& [key, fence] : lost_.of(LossKind::fence)) {
+        for (const Act act : {Act::create, Act::remove, Act::rename}) {
+            if (stops(fence, act)) distinct_.emplace(key.author, act);
         }
     }
     return distinct_;
@@ -292,59 +277,23 @@ bool Losses::is_fenced_for(const Caller& caller, InodeId ino) const {
     });
 }
 
-Status Losses::admit(const Caller& caller, Act act, InodeId subject, uint32_t inode_flags) {
+Status Losses::admit(const Caller& caller, Act act, InodeId subject) {
     if (caller.recovers || lost_.all().empty()) return {};
     const LossEntry* mark = mark_of(subject);
-    if (act == Act::rename && mark && !planted_bug("client.marked_file_renamed")) {
+    if (mark && act == Act::read && mark->has(LossEntry::kOutput)) return marked_file(Errc::io);
+    if (mark && act == Act::rename && !planted_bug("client.marked_file_renamed")) {
         ++counts_.late_errors;
-        refused(caller, subject, inode_flags);
         return marked_file(mark->error);
     }
-    const bool has_lost_data =
-        mark || (inode_flags & InodeFlags::kLostData) != 0 || is_fenced_for(caller, subject);
-    if (act == Act::read) {
-        const LossKey refusal = refusal_of(caller, subject);
-        if (!mark && (inode_flags & kStoppingRenames) == 0) lost_.erase(refusal);
-        if (lost_.find(refusal)) return marked_file(Errc::io);
-        if (!has_lost_data) return {};
-    }
-    uint64_t spared = 0;  // the fences of this many losses
-    if (act == Act::remove) {
-        if (has_lost_data) return {};
-        if (const auto found = created_after_.find(subject); found != created_after_.end())
-            spared = found->second + 1;
-    }
-    for (const auto& [author, fence] : distinct_fences()) {
-        if (fence.number < spared || !stops(fence, act) || !binds(policy_, author, caller.author))
-            continue;
-        if (act != Act::read) {
-            ++counts_.late_errors;
-        } else if (is_fenced_for(caller, subject)) {
-            put_error(refusal_of(caller, subject), 0, Errc::io);
-        }
-        return {Errc::io, "earlier changes were lost; see `lumeofs sync --accept-loss`"};
+    const bool is_own = is_fenced_for(caller, subject);
+    if (act == Act::read) return is_own ? fenced() : Status();
+    if (act == Act::remove && is_own) return {};
+    for (const auto& [author, stopped] : distinct_fences()) {
+        if (stopped != act || !binds(policy_, author, caller.author)) continue;
+        ++counts_.late_errors;
+        return fenced();
     }
     return {};
-}
-
-// A rename in a private directory can precede the loss of its file's data. The next attempt of the
-// same program then has to replace that file. But a program that has failed to read the file may
-// have made its replacement from nothing.
-Status Losses::admit_name(const Caller& caller, InodeId subject, InodeId victim) {
-    const auto stops_it = [&](const auto& fence) {
-        return (fence.first.ino != victim || fence.second.has(LossEntry::kOfNames)) &&
-               binds(policy_, fence.first.author, caller.author);
-    };
-    if (is_fenced_for(caller, victim) && !is_marked(subject) &&
-        !lost_.find(refusal_of(caller, victim)) &&
-        std::ranges::none_of(lost_.of(LossKind::fence), stops_it))
-        return {};
-    return admit(caller, Act::rename, subject);
-}
-
-void Losses::refused(const Caller& caller, InodeId subject, uint32_t inode_flags) {
-    if (!is_marked(subject) && (inode_flags & kStoppingRenames) == 0) return;
-    put_error(refusal_of(caller, subject), 0, Errc::io);
 }
 
 Status Losses::check_names_since(const Counts& before) const {
@@ -379,8 +328,17 @@ Status Losses::tell_write(const Handle& file) {
     Status status = file.is_lost() ? dead_handle() : lost_earlier(entry->error);
     // Further pieces of the same data may still fail.
     for (const LossKind kind : kExposures) stop_fencing(exposed_, kind, file.ino, file.id);
+    reported(file);
     if (!end_fences(file)) lost_.erase(key);
     return status;
+}
+
+// The mark of a lost file does not wait for a report, so a report does not change it.
+void Losses::reported(const Handle& file) {
+    const LossEntry* mark = mark_of(file.ino);
+    if (!mark || file.is_lost() || !file.may_output()) return;
+    const auto flags = static_cast<uint8_t>(mark->flags & ~LossEntry::kOutput);
+    lost_.put({LossKind::mark, file.ino}, {flags, mark->error, mark->number});
 }
 
 bool Losses::end_fences(const Handle& file) {
@@ -401,6 +359,7 @@ Status Losses::tell_fsync(const Handle& file) {
     if (status.is_ok()) return status;
     lost_.erase({LossKind::sync_error, file.ino, file.id});
     lost_.erase({LossKind::write_error, file.ino, file.id});
+    reported(file);
     end_fences(file);
     return status;
 }
@@ -412,9 +371,8 @@ Status Losses::tell_fsync(const Caller& caller, InodeId ino) {
 }
 
 Status Losses::tell_barrier(const Caller& caller) {
-    const uint32_t uid = caller.author.uid;
     const LossEntry* last = lost_.find({LossKind::barrier_error});
-    const LossKey told{.kind = LossKind::barrier_told, .author = {0, uid}};
+    const LossKey told{.kind = LossKind::barrier_told, .author = {0, caller.author.uid}};
     if (last && !lost_.find(told)) {
         lost_.put(told, {});
         return lost_earlier(last->error);
@@ -422,9 +380,8 @@ Status Losses::tell_barrier(const Caller& caller) {
     // A lack of space comes last: `lumeofs rm -r` goes on after it, so it must hide no other loss.
     for (const Act act : {Act::remove, Act::rename}) {
         for (const auto& [key, fence] : lost_.of(LossKind::fence)) {
-            const bool is_concerned =
-                uid == 0 || key.author.uid == uid || binds(policy_, key.author, caller.author);
-            if (is_concerned && stops(fence, act)) return lost_earlier(fence.error);
+            if (binds(policy_, key.author, caller.author) && stops(fence, act))
+                return lost_earlier(fence.error);
         }
     }
     return {};
@@ -450,7 +407,6 @@ void Losses::rewritten(InodeId ino, bool wholly) {
     if (wholly || !has_unaware_writer(ino)) forget_mark(ino);
     if (!wholly) return;
     lost_.erase({LossKind::open_error, ino});
-    end_refusals(lost_, ino);
     forget_sync_error(ino);
 }
 
@@ -471,16 +427,10 @@ bool Losses::was_open_at_loss(InodeId ino) const {
 }
 
 void Losses::bind_mark(InodeId ino, uint64_t foreign_version) {
-    if (const LossEntry* mark = mark_of(ino))
-        lost_.put({LossKind::mark, ino}, {mark->flags, mark->error, foreign_version});
+    if (const LossEntry* mark = mark_of(ino)) put_mark(ino, 0, mark->error, foreign_version);
 }
 
 // --- fences
-
-void Losses::created(InodeId ino, const Counts& began) {
-    if (created_after_.size() >= kCreationsNoted) created_after_.erase(created_after_.begin());
-    created_after_[ino] = serial_of(began);
-}
 
 // A loss during the call is one that its caller cannot have known of.
 void Losses::discarded(InodeId ino, const Counts& began) {
@@ -501,6 +451,7 @@ std::vector<FenceStatus> Losses::fences() const {
         FenceStatus& status = by_author[key.author];
         status.author = key.author;
         status.binds_all = policy_ == OnLoss::mount;
+        status.has_lost_names |= fence.has(LossEntry::kOfNames);
         status.stops_creation |= stops(fence, Act::create);
         status.stops_removal |= stops(fence, Act::remove);
         if (!status.inodes.empty() && status.inodes.back() == key.ino) continue;
@@ -513,21 +464,11 @@ std::vector<FenceStatus> Losses::fences() const {
 }
 
 void Losses::accept(uint32_t uid) {
-    for (const LossKind kind : {LossKind::fence, LossKind::refusal}) {
-        lost_.erase_if(lost_.of(kind), [uid](const auto& key, const auto&) {
-            return uid == 0 || key.author.uid == uid;
-        });
-    }
+    lost_.erase_if(lost_.of(LossKind::fence), [uid](const auto& key, const auto&) {
+        return uid == 0 || key.author.uid == uid;
+    });
     if (lost_.find({LossKind::barrier_error}))
         lost_.put({.kind = LossKind::barrier_told, .author = {0, uid}}, {});
-}
-
-// With OnLoss::mount the fence is meant for others too, so it outlasts its author.
-void Losses::author_left(const Author& author, const Counts& seen) {
-    if (policy_ == OnLoss::mount) return;
-    lost_.erase_if(lost_.of(LossKind::fence), [&](const auto& key, const auto& fence) {
-        return key.author == author && fence.number <= serial_of(seen);
-    });
 }
 
 // Another program may get the number.
@@ -554,8 +495,6 @@ void Losses::visit(const LossTable::Watcher& visitor) const {
 
 void Losses::restore(const LossKey& key, LossEntry entry) {
     if (key.kind == LossKind::fence && policy_ == OnLoss::go_on) return;
-    if (key.kind == LossKind::fence && entry.has(LossEntry::kReported))
-        return lost_.put({LossKind::write_error, key.ino, key.handle}, {0, entry.error});
     if (key.kind == LossKind::fence) entry.number = 0;
     (is_exposure(key.kind) ? exposed_ : lost_).put(key, entry);
 }

@@ -4,17 +4,15 @@
 //
 //   L1  Every acknowledged change is durable, an *exposure*, or recorded as a loss.
 //   L2  A file that has lost data other than appends is *marked*. It gets no new name until it is
-//       written anew or touched, but can always be removed.
-//   L3  A loss that no call has reported *fences* its author, who can remove, truncate, rename and
-//       link nothing. After a lost directory operation, the author can create nothing either.
-//   L4  A fence binds no other user, unless it is root's. It spares the removal of files that were
-//       created later, and a lack of space never stops a removal.
-//   L5  A program's copy has no mark. So a marked file cannot be opened read-only by an author who
-//       is fenced, or who has failed to rename or link it. Others can: databases recover from it.
-//       Nor can an author open a file for whose lost appends it is fenced.
+//       written anew or touched.
+//   L3  A loss that no write or fsync has reported *fences* its author, who can create, remove,
+//       truncate, rename and link nothing, nor read the files that lost data.
+//   L4  A fence binds no other user, unless it is root's. After a lack of space it stops no
+//       removal, and no creation unless a directory operation was lost.
+//   L5  A marked *output* (inode/unwritten.h) also gets InodeFlags::kDataPending, so that nobody
+//       reads it, unless a write or fsync through a handle that still works has reported the loss.
 //   L6  A fence for lost data ends with its files: when each is removed, emptied or touched. The
-//       author may always do that, and may rename another file over the last of them, unless it
-//       has tried to read that one.
+//       author may always do that.
 //
 // A failed write-back, a conflict after an outage and a crash all turn exposures into losses here.
 // Each kind of call then receives the error once: a reader does not use up that of an fsync.
@@ -23,18 +21,13 @@
 #pragma once
 
 #include <map>
-#include <unordered_map>
+#include <set>
 #include <vector>
 
 #include "client/inode/inode.h"
 #include "client/inode/loss_table.h"
 
 namespace lumeofs::client {
-
-// The flags for L5. The leader also refuses to rename an empty file that it only suspects (R3).
-inline uint32_t flags_with_suspicion(const Attr& file) {
-    return file.flags | (file.size == 0 ? InodeFlags::kIncomplete : 0);
-}
 
 class Losses {
 public:
@@ -60,7 +53,8 @@ public:
     void logged(const Caller& caller, InodeId ino, uint64_t position);
     // Until the file is closed, a call through `file` can report the loss of its creation.
     void logged_creation(const Caller& caller, const Handle& file, InodeId dir, uint64_t position);
-    void buffered(const Caller& caller, const Handle& file, bool appends);
+    // `marks`: its loss would. That of appends or attributes would not.
+    void buffered(const Caller& caller, const Handle& file, bool marks);
     void closed(const Handle& file);  // a close returns without waiting
     void released(const Handle& file);
 
@@ -78,11 +72,7 @@ public:
     void lose_names(Errc error);  // the whole name log
 
     // --- the rule. `subject` is the file that is removed, named or read, if that is known.
-    Status admit(const Caller& caller, Act act, InodeId subject = {}, uint32_t inode_flags = 0);
-    // For a rename or link. `victim` is the file that would lose its name, if that is known.
-    Status admit_name(const Caller& caller, InodeId subject, InodeId victim);
-    // A rename or link has failed, here or at the leader.
-    void refused(const Caller& caller, InodeId subject, uint32_t inode_flags);
+    Status admit(const Caller& caller, Act act, InodeId subject = {});
     const LossEntry* mark_of(InodeId ino) const { return lost_.find({LossKind::mark, ino}); }
     bool is_marked(InodeId ino) const { return mark_of(ino) != nullptr; }
     bool has(LossKind kind) const { return !lost_.of(kind).empty(); }
@@ -112,14 +102,12 @@ public:
     void forget_mark(InodeId ino) { lost_.erase({LossKind::mark, ino}); }
 
     // --- the end of fences
-    void created(InodeId ino, const Counts& began);
     void discarded(InodeId ino, const Counts& began);  // it was emptied or touched
     void found_missing(InodeId ino);                   // the leader does not have it
     // A write has failed with a predecessor's crash. The handle's next write fails too.
     void write_failed(const Handle& file) { end_fences(file); }
     std::vector<FenceStatus> fences() const;  // one for each author
     void accept(uint32_t uid);                // root accepts those of all users
-    void author_left(const Author& author, const Counts& seen);
     void forget_threads(const std::function<bool(int32_t)>& has_ended);
 
     // --- for a successor process
@@ -134,14 +122,16 @@ public:
     const Counts& counts() const { return counts_; }
 
 private:
-    using Fences = std::vector<std::pair<Author, LossEntry>>;
+    using Fences = std::set<std::tuple<Author, Act>>;  // and the calls that they stop
 
     const Fences& distinct_fences();
     void lose(const LossKey& exposure, uint8_t flags, Errc error, uint64_t foreign_version);
+    void put_mark(InodeId ino, uint8_t flags, Errc error, uint64_t foreign_version);
     void raise_fence(const LossKey& key, uint8_t flags, Errc error);
     bool is_fenced_for(const Caller& caller, InodeId ino) const;  // for its data
     bool end_fences(const Handle& file);                          // false: it had none
     void put_error(const LossKey& key, uint8_t flags, Errc error);
+    void reported(const Handle& file);
     void fail_barriers(Errc error);
     Status take(const LossKey& key);
 
@@ -149,7 +139,6 @@ private:
     const OnLoss policy_;
     LossTable exposed_;
     LossTable lost_;
-    std::unordered_map<InodeId, uint64_t> created_after_;  // this many losses
     Fences distinct_;
     uint64_t distinct_at_ = 0;  // changes of `lost_`
     Counts counts_;

@@ -11,7 +11,11 @@
 //
 // Changes are numbered from 1, with or without bytes. The file is dirty until the leader has
 // confirmed the last one. At most one commit is under way. The state outlives the lease, because
-// pieces may still be in flight when that ends. Pure; guarded by its inode.
+// pieces may still be in flight when that ends.
+//
+// The file is an *output* from when a handle that can only write, and does not append, has opened
+// it empty, until it is synced or another mount has changed it. So an output has no synced byte.
+// Pure; guarded by its inode.
 #pragma once
 
 #include <algorithm>
@@ -110,6 +114,8 @@ public:
     void touch() { buffer_.write(0, {}); }  // a change without bytes
     void was_no_append() { last_overwrite_ = last_change(); }
     void was_in_place() { last_in_place_ = last_change(); }  // it changed committed bytes
+    void output_began() { is_output_ = true; }
+    void output_ended() { is_output_ = false; }
     void closed_early() { closed_early_ = true; }
     void flush_requested(bool data_only, StatusDone done);
 
@@ -152,6 +158,7 @@ public:
     bool goes_with_names() const { return goes_with_names_; }
     bool has_only_appends() const { return last_overwrite_ <= committed_; }
     bool was_closed_early() const { return closed_early_; }
+    bool is_output() const { return is_output_; }
     PendingMark mark() const { return mark_; }
     // The mark counts as the first change, so that every flush clears it.
     bool has_only_mark() const { return mark_ == PendingMark::in_force && last_change() == 1; }
@@ -188,6 +195,7 @@ private:
     PendingMark mark_ = PendingMark::ending;
     bool goes_with_names_ = false;  // its write-backs may travel in the name log
     bool closed_early_ = false;     // a close has not waited for these changes
+    bool is_output_ = false;
     bool salvaged_ = false;
     Nanos dirty_since_ = 0;
     Nanos progressed_at_ = 0;  // when a chunkd last answered a write

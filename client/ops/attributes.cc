@@ -164,9 +164,6 @@ void Attributes::setattr(const Caller& caller,
             Losses& losses = inodes_.losses();
             if (attr) losses.rewritten(ino, wholly);
             if (attr && wholly) losses.discarded(ino, before);
-            // Nothing from before the loss is left in it.
-            if (attr && attrs.size && wholly && losses.has(LossKind::fence))
-                losses.created(ino, before);
             done(attr);
         };
     }
@@ -258,10 +255,9 @@ void Attributes::set_size_in_order(const Caller& caller,
             if (inode && inode->is_lost() && inode->opens.handles() > 0)
                 return done(Status(Errc::io, "earlier changes were lost"));
             const std::optional<Attr> attr = known(caller, ino);
-            const uint32_t flags = attr ? attr->flags : inode ? inode->shown().flags : 0;
             const Status may = attr && *attrs.size >= attr->size
                                    ? Status()
-                                   : losses.admit(caller, Losses::Act::remove, ino, flags);
+                                   : losses.admit(caller, Losses::Act::remove, ino);
             may.is_ok() ? set_size(caller, ino, attrs, done) : done(may);
         });
     };

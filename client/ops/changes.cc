@@ -22,10 +22,6 @@ std::optional<Losses::Act> act_of(const wire::MutationOpUnion& op) {
     return std::nullopt;
 }
 
-bool may_take_name(const wire::MutationOpUnion& op) {
-    return op.AsUnlink() || (op.AsRename() && op.AsRename()->flags == 0);
-}
-
 }  // namespace
 
 // The answer brings no lease, as that to a repeated request.
@@ -65,14 +61,6 @@ void Changes::begin(const ChangePtr& change) {
         return change_view(meta_, names_, change->caller, change->op, change->done);
     }
     change->began = losses.counts();
-    if (change->op.AsMake() && losses.has(LossKind::fence)) {
-        change->done =
-            [&losses, before = change->began, done = std::move(change->done)](MetaAnswer answer) {
-                if (answer.status.is_ok() && answer.reply.attr && !answer.reply.existed)
-                    losses.created(InodeId{answer.reply.attr->ino}, before);
-                done(std::move(answer));
-            };
-    }
     if (acks_.allowed().sole_writer) watch_for_bulk(*change);
     run(change);
 }
@@ -101,11 +89,8 @@ Changes::Phase Changes::check(const ChangePtr& change) {
     Losses& losses = inodes_.losses();
     Status may = losses.check_names_since(change->began);
     if (const std::optional<Losses::Act> act = act_of(change->op); act && may.is_ok()) {
-        const InodeId victim = change->victim ? change->victim->ino : InodeId{};
-        const uint32_t flags = change->victim ? change->victim->flags : 0;
-        may = act == Losses::Act::rename ? losses.admit_name(change->caller, {}, victim)
-                                         : losses.admit(change->caller, *act, victim, flags);
-        if (!may.is_ok() && !change->victim && may_take_name(change->op)) {
+        may = losses.admit(change->caller, *act, change->victim);
+        if (!may.is_ok() && !change->victim && change->op.AsUnlink()) {
             find_victim(change);  // the fence may spare it
             return Phase::suspended;
         }
@@ -215,12 +200,10 @@ Changes::Phase Changes::submit(const ChangePtr& change) {
 
 void Changes::find_victim(const ChangePtr& change) {
     const auto* unlink = change->op.AsUnlink();
-    const auto* rename = change->op.AsRename();
-    const InodeId dir{unlink ? unlink->parent : rename->new_parent};
-    names_.lookup({}, dir, unlink ? unlink->name : rename->new_name, [=, this](const auto& found) {
+    names_.lookup({}, InodeId{unlink->parent}, unlink->name, [=, this](const auto& found) {
         const Result<Attr> attr = attr_of(found);
-        if (!attr && unlink) return change->done({attr.status(), {}});
-        change->victim = attr ? *attr : Attr();
+        if (!attr) return change->done({attr.status(), {}});
+        change->victim = attr->ino;
         run(change);
     });
 }
@@ -241,8 +224,7 @@ void Changes::after_data(const ChangePtr& change,
 void Changes::after_data(const ChangePtr& change, InodeId ino, const Task& then) {
     const InodePtr file = planted_bug("client.name_before_data") ? nullptr : inodes_.find(ino);
     const auto written = [=, this](const Status& flushed) {
-        const InodeId victim = change->victim ? change->victim->ino : InodeId{};
-        const Status may = inodes_.losses().admit_name(change->caller, ino, victim);
+        const Status may = inodes_.losses().admit(change->caller, Losses::Act::rename, ino);
         const Status status = may.is_ok() ? flushed : may;
         status.is_ok() ? then() : change->done({status, {}});
     };
@@ -334,28 +316,7 @@ void Changes::commit(const ChangePtr& change) {
             done(std::move(answer));
         };
     }
-    if (act_of(change->op) == Losses::Act::rename) done = noting_refusal(*change, std::move(done));
     names_.change(change->caller, std::move(change->op), std::move(done));
-}
-
-// L5. The leader's error does not name the file.
-MetaDone Changes::noting_refusal(const Change& change, MetaDone done) {
-    const auto* rename = change.op.AsRename();
-    const InodeId ino{rename ? rename->parent : change.op.AsLink()->ino};
-    return [this,
-            ino,
-            name = rename ? rename->name : "",
-            caller = change.caller,
-            done = std::move(done)](MetaAnswer answer) {
-        if (answer.status.code() != Errc::io) return done(std::move(answer));
-        const MetaDone note =
-            [this, caller, done, status = answer.status](const MetaAnswer& found) {
-                if (const Result<Attr> attr = attr_of(found))
-                    inodes_.losses().refused(caller, attr->ino, flags_with_suspicion(*attr));
-                done({status, {}});
-            };
-        name.empty() ? names_.getattr({}, ino, note) : names_.lookup({}, ino, name, note);
-    };
 }
 
 // The cache and the log take it in one step. The caller finds both so.

@@ -91,7 +91,7 @@ private:
         bool is_bulk = false;
         InodeId directory = {};  // whose lease may cover a change of attributes
 
-        std::optional<Attr> victim = {};  // would lose its name; known only if fenced
+        InodeId victim = {};  // of an unlink; known only if fenced
         size_t leases_tried = 0;
         bool lease_refused = false;
         Phase next_data_phase = Phase::write_data;  // the earlier ones are not repeated
@@ -121,7 +121,6 @@ private:
     void find_victim(const ChangePtr& change);
     void watch_for_bulk(Change& change);
     void commit(const ChangePtr& change);
-    MetaDone noting_refusal(const Change& change, MetaDone done);
     std::optional<LogPlan> plan_of(const Change& change) const;
     bool may_log(const Caller& caller) const;
     std::vector<InodeId> directories_of(const wire::MutationOpUnion& op) const;

@@ -26,14 +26,14 @@ void LossKeeper::tick() {
     losses.forget_threads(options_.is_dying);
     std::erase_if(refusals_, [&](const auto& one) { return !losses.is_marked(one.first); });
     send_marks();
-    const std::vector<FenceStatus> standing = losses.fences();
-    std::erase_if(groups_, [&](const auto& one) {
-        return !one.second.is_asked &&
-               std::ranges::count(standing, one.first, &FenceStatus::author) == 0;
-    });
-    for (const FenceStatus& fence : standing) {
-        look_for(fence);
-        if (!fence.stops_creation && looking_for_files_.insert(fence.author).second)
+    const std::set<Author> logged = std::exchange(logged_, {});
+    for (const FenceStatus& fence : losses.fences()) {
+        logged_.insert(fence.author);
+        if (!logged.contains(fence.author))
+            LFS_LOG(error,
+                    "{}; to go on, run `lumeofs sync --accept-loss` on this mount",
+                    fence.text());
+        if (!fence.has_lost_names && looking_for_files_.insert(fence.author).second)
             look_for_files(fence.author, fence.inodes);
     }
 }
@@ -91,6 +91,7 @@ void LossKeeper::on_attributes(InodeId ino, const MetaAnswer& answer) {
         attrs.mtime = attr->mtime;
     wire::SetAttrT op = to_wire(ino, attrs);
     op.lost_at_version = attr->version;
+    op.data_pending = losses.mark_of(ino)->has(LossEntry::kOutput);
     const Losses::Counts before = losses.counts();
     names_.change({.uid = attr->uid, .gid = attr->gid}, op, [=, this](const MetaAnswer& set) {
         if (!set.status.is_ok()) return end_try(ino, !was_interrupted(set.status, before));
@@ -127,24 +128,6 @@ std::vector<InodeId> LossKeeper::marked() const {
 
 // --- fences
 
-void LossKeeper::look_for(const FenceStatus& fence) {
-    if (!options_.find_author || std::exchange(groups_[fence.author].is_asked, true)) return;
-    const auto found = [this, fence, seen = inodes_.losses().counts()](
-                           const std::optional<std::string>& name) {
-        Group& group = groups_[fence.author];
-        group.is_asked = false;
-        if (name) group.name = *name;
-        if (!name) inodes_.losses().author_left(fence.author, seen);
-        const bool stands = std::ranges::count(fences(), fence.author, &FenceStatus::author) > 0;
-        if (!stands || std::exchange(group.is_logged, true)) return;
-        FenceStatus named = fence;
-        named.group = group.name;
-        LFS_LOG(
-            error, "{}; to go on, run `lumeofs sync --accept-loss` on this mount", named.text());
-    };
-    options_.find_author(fence.author, lifetime_.guard(found));
-}
-
 // One file that still exists keeps the fence, so the others need no request.
 void LossKeeper::look_for_files(const Author& author, std::vector<InodeId> files) {
     if (files.empty()) return void(looking_for_files_.erase(author));
@@ -157,15 +140,6 @@ void LossKeeper::look_for_files(const Author& author, std::vector<InodeId> files
         inodes_.losses().found_missing(ino);
         look_for_files(author, files);
     });
-}
-
-std::vector<FenceStatus> LossKeeper::fences() const {
-    std::vector<FenceStatus> all = inodes_.losses().fences();
-    for (FenceStatus& fence : all) {
-        const auto group = groups_.find(fence.author);
-        if (group != groups_.end()) fence.group = group->second.name;
-    }
-    return all;
 }
 
 }  // namespace lumeofs::client

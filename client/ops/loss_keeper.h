@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // LossKeeper: the background work after a loss (inode/losses.h). It moves marks into the cluster,
-// where they bind all hosts, and ends the fences of authors who have left, or whose files other
-// hosts have removed.
+// where they bind all hosts, logs new fences, and ends those whose files other hosts have removed.
 //
 // A mark is set only on the version of the inode that was just read, so it never follows a rewrite.
 // A cluster that does not take a mark leaves it to this mount. single-thread: the loop.
@@ -9,7 +8,6 @@
 
 #include <map>
 #include <set>
-#include <string>
 #include <vector>
 
 #include "client/inode/inodes.h"
@@ -28,21 +26,13 @@ public:
     bool send_marks();
     void when_marks_sent(Task done);
 
-    std::vector<FenceStatus> fences() const;  // with the names of their groups
     std::vector<InodeId> marked() const;      // the first that only this mount knows
 
 private:
-    struct Group {
-        std::string name;
-        bool is_asked = false;
-        bool is_logged = false;
-    };
-
     bool is_settled(InodeId ino) const;
     bool was_interrupted(const Status& status, const Losses::Counts& before) const;
     void on_attributes(InodeId ino, const MetaAnswer& answer);
     void end_try(InodeId ino, bool is_refused);
-    void look_for(const FenceStatus& fence);
     void look_for_files(const Author& author, std::vector<InodeId> files);
 
     Loop& loop_;
@@ -53,7 +43,7 @@ private:
     std::vector<Task> waiting_for_marks_;
     InodeId next_;                       // of the present pass over the marks
     std::map<InodeId, Nanos> refusals_;  // the time of the next try
-    std::map<Author, Group> groups_;
+    std::set<Author> logged_;
     std::set<Author> looking_for_files_;
     Lifetime lifetime_;
 };

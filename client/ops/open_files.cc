@@ -232,8 +232,10 @@ void OpenFiles::add_handle(const InodePtr& inode,
         inodes_.losses().logged_creation(caller, *file, dir, names_.log().position_of(file->ino));
     }
     if (created.data_pending)
-        inodes_.losses().buffered(caller, *file, (flags & OpenMode::kAppend) != 0);
+        inodes_.losses().buffered(caller, *file, (flags & OpenMode::kAppend) == 0);
     auto answer = [=, this](bool keep_cache) {
+        if (file->may_output() && leases_.knows_attr(*inode) && inode->shown().size == 0)
+            inode->unwritten.output_began();
         meta_.recorder().file_changed(inode);
         // Its reads may all be served by the kernel.
         constexpr uint32_t kNoReader = OpenMode::kAccess | OpenMode::kNoAtime | OpenMode::kInternal;
@@ -269,7 +271,11 @@ void OpenFiles::prepare(const HandlePtr& file, const Caller& caller, StatusDone 
         return attributes_.setattr(
             cutter, file->ino, cut, [done](const Result<Attr>& attr) { done(attr.status()); });
     }
-    if (!file->writer) return check_reader(*file, caller, done);
+    if (!file->writer) {
+        const bool is_exempt = (file->flags & (OpenMode::kAsStored | OpenMode::kInternal)) != 0;
+        return done(is_exempt ? Status()
+                              : inodes_.losses().admit(caller, Losses::Act::read, file->ino));
+    }
     const bool appends = (file->flags & OpenMode::kAppend) != 0;
     const uint32_t forbids = appends ? InodeFlags::kImmutable : InodeFlags::kProtected;
     const bool just_told =
@@ -277,19 +283,6 @@ void OpenFiles::prepare(const HandlePtr& file, const Caller& caller, StatusDone 
     if (just_told) return done(Status());
     attributes_.getattr(caller, file->ino, [=](const Result<Attr>& attr) {
         done(attr && (attr->flags & forbids) != 0 ? Status(Errc::perm) : attr.status());
-    });
-}
-
-// L5. The present flags are fetched only for a caller whom a mark would stop.
-void OpenFiles::check_reader(const Handle& file, const Caller& caller, const StatusDone& done) {
-    const bool is_exempt = (file.flags & (OpenMode::kAsStored | OpenMode::kInternal)) != 0;
-    Losses& losses = inodes_.losses();
-    if (is_exempt ||
-        losses.admit(caller, Losses::Act::read, file.ino, InodeFlags::kLostData).is_ok())
-        return done(Status());
-    attributes_.getattr(caller, file.ino, [=, &losses](const Result<Attr>& attr) {
-        done(attr ? losses.admit(caller, Losses::Act::read, attr->ino, flags_with_suspicion(*attr))
-                  : attr.status());
     });
 }
 

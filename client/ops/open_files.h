@@ -85,7 +85,6 @@ private:
                     const MetaAnswer& created,
                     Done<Opened> done);
     void prepare(const HandlePtr& file, const Caller& caller, StatusDone done);
-    void check_reader(const Handle& file, const Caller& caller, const StatusDone& done);
     CloseFacts close_facts(const Inode& inode) const;
     void close(const InodePtr& inode, bool may_delay);
     void release_at_leader(const InodePtr& inode);

@@ -189,7 +189,7 @@ void Writer::accept(const Caller& caller,
     const bool is_through = writes_through(*file, job);
     losses_.rewritten(inode->ino, false);
     if (!is_through)
-        losses_.buffered(caller, *file, job.at_end && (file->flags & OpenMode::kTruncate) == 0);
+        losses_.buffered(caller, *file, !job.at_end || (file->flags & OpenMode::kTruncate) != 0);
     flusher_.account(inode);
     leases_.note_write(*inode, size);
     if (is_through) return write_through(caller, file, job, done);
@@ -245,6 +245,7 @@ void Writer::fsync(const Caller& caller, const HandlePtr& file, bool datasync, S
         done(status.is_ok() ? lost : status);
     };
     if (file->inode->is_lost()) return tell(ok_status());
+    file->inode->unwritten.output_ended();
     flusher_.flush(file->inode, datasync, std::move(tell));
 }
 

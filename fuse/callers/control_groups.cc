@@ -3,8 +3,6 @@
 
 #include <sys/stat.h>
 
-#include <algorithm>
-#include <filesystem>
 #include <fstream>
 #include <vector>
 
@@ -29,27 +27,6 @@ std::optional<uint64_t> group_id_at(const HostMount& mount, const std::string& d
     struct stat found = {};
     if (stat(directory.c_str(), &found) != 0 || found.st_dev != mount.device) return std::nullopt;
     return found.st_ino;
-}
-
-// The kernel lists a thread of another PID namespace as 0.
-bool lists_hidden_thread(const std::string& directory) {
-    std::ifstream threads(directory + "/cgroup.threads");
-    for (pid_t thread = 0; threads >> thread;) {
-        if (thread == 0) return true;
-    }
-    return !threads.eof();
-}
-
-bool may_hide_threads(const HostMount& mount, uint64_t group) {
-    const std::optional<uint64_t> top = group_id_at(mount, mount.point);
-    if (!top || top == group) return !top || lists_hidden_thread(mount.point);
-    std::error_code failure, removed;
-    std::filesystem::recursive_directory_iterator at(mount.point, failure);
-    for (; !failure && at != decltype(at)(); at.increment(failure)) {
-        if (at->is_directory(removed) && group_id_at(mount, at->path()) == group)
-            return lists_hidden_thread(at->path());
-    }
-    return static_cast<bool>(failure);
 }
 
 }  // namespace
@@ -79,11 +56,6 @@ std::optional<uint64_t> group_id_by_path(pid_t thread) {
             return unless_root_group(*id);
     }
     return std::nullopt;
-}
-
-bool may_have_hidden_threads(uint64_t group) {
-    const auto hides = [group](const HostMount& mount) { return may_hide_threads(mount, group); };
-    return cgroup2_mounts().empty() || std::ranges::any_of(cgroup2_mounts(), hides);
 }
 
 // Both paths start at the root of our cgroup namespace, and may lead out of it with "/..".

@@ -26,8 +26,6 @@ std::optional<uint64_t> group_id_by_pidfd(const OwnedFd& pidfd);
 std::optional<std::string> group_path_of(pid_t thread);  // from the root of our cgroup namespace
 // Nothing: the thread has ended, or no mount here shows its group.
 std::optional<uint64_t> group_id_by_path(pid_t thread);
-// May the group have threads outside our PID namespace? False if no mount here shows it any more.
-bool may_have_hidden_threads(uint64_t group);
 
 // The directory of the group `path` in a mount of cgroup2, if the mount is known to contain it.
 std::optional<std::string> group_directory(const HostMount& mount, std::string_view path);

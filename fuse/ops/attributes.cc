@@ -214,7 +214,7 @@ std::vector<Json> fences_json(const std::vector<client::FenceStatus>& fences, ui
         std::vector<Json> inodes;
         for (const InodeId ino : fence.inodes) inodes.emplace_back(ino.to_string());
         listed.push_back({{"uid", fence.author.uid},
-                          {"group", Json::unless_empty(excerpt(fence.group, 256))},
+                          {"group", Json::unless_empty(fence.group_text())},
                           {"count", fence.count},
                           {"inodes", inodes},
                           {"text", fence.text()}});

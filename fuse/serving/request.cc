@@ -25,12 +25,10 @@ struct Users {
     uid_t author;
 };
 
-// That of a reader matters only after a loss (L5).
+// That of a reader matters only after a loss (L3).
 bool needs_author(Session& session) {
     const client::Losses& losses = session.vfs().parts().losses();
-    return session.raw().has_author ||
-           (session.raw().opens &&
-            (losses.has(client::LossKind::fence) || losses.has(client::LossKind::refusal)));
+    return session.raw().has_author || (session.raw().opens && losses.has(client::LossKind::fence));
 }
 
 // An export may begin to squash later. An unknown caller then counts as root, whom it confines.

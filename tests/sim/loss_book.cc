@@ -25,15 +25,8 @@ bool LossBook::may_refuse(const Call& call) const {
     return std::ranges::any_of(suspects_, [&](const auto& suspect) {
         const auto& [author, cause] = suspect;
         if (author == call.author && fresh_starters_.contains(author)) return false;
-        const bool is_bound = binds(author, call.author);
-        switch (call.act) {
-            case Act::none: return false;
-            case Act::create:
-            case Act::rename: return is_bound;
-            case Act::remove: return is_bound && cause != Cause::space;
-            case Act::barrier: break;
-        }
-        return is_bound || author.uid == call.author.uid || call.author.uid == 0;
+        return call.act != Act::none && binds(author, call.author) &&
+               (call.act != Act::remove || cause != Cause::space);
     });
 }
 
@@ -50,7 +43,7 @@ void LossBook::end(Call* call, bool is_ok) {
     call->may_be_refused |= may_refuse(*call);
     if (call->changes) last_change_[call->author] = call->ended;
     if (call->act != Act::barrier) {
-        if (is_ok && call->act != Act::none) acts_.push_back(*call);
+        if (is_ok && call->act != Act::none && !call->may_end_fence) acts_.push_back(*call);
         return;
     }
     if (!settlements_.empty() && settlements_.back().from == settlements_.back().to &&
@@ -95,22 +88,13 @@ void LossBook::crashed(bool interrupts_calls) {
 
 // --- the end of fences
 
-void LossBook::end_fences(const std::function<bool(const client::Author&)>& is_of) {
+void LossBook::accepted(uint32_t uid) {
     hazards();
     for (const auto& [author, changed] : last_change_) {
-        if (!is_of(author)) continue;
+        if (uid != 0 && author.uid != uid) continue;
         suspects_.erase(author);
         fence_ends_.emplace(author, now());
     }
-}
-
-void LossBook::accepted(uint32_t uid) {
-    end_fences([uid](const client::Author& author) { return uid == 0 || author.uid == uid; });
-}
-
-void LossBook::left(const client::Author& author) {
-    if (policy_ != client::OnLoss::mount)
-        end_fences([&](const client::Author& one) { return one == author; });
 }
 
 bool LossBook::may_have_lapsed(const client::Author& author, Moment from, Moment to) const {
@@ -132,8 +116,9 @@ std::string LossBook::check_fence(const Change& change, bool was_full) const {
             !binds(change.author, call.author) ||
             may_have_lapsed(change.author, change.first, call.ended))
             continue;
-        if (call.act == Act::create && change.is_of_data()) continue;
-        if (call.act == Act::remove && (was_full || call.victim_born > change.first)) continue;
+        if (was_full &&
+            (call.act == Act::remove || (call.act == Act::create && change.is_of_data())))
+            continue;
         return fmt::format("L3: {} has lost {} of inode {}, but a later {} by {} has succeeded",
                            name_of(change.author),
                            change.is_of_data() ? "data" : "a directory operation",

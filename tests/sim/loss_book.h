@@ -51,7 +51,7 @@ public:
         const char* name = "";
         Act act = Act::none;
         bool changes = false;
-        Moment victim_born = kNever;  // a fence may spare a file that is younger than the loss
+        bool may_end_fence = false;  // it removes or empties a file that may have lost data
         client::Author author = {};
         Moment began = 0, ended = 0;
         bool may_be_refused = false;
@@ -75,7 +75,6 @@ public:
 
     // --- the end of fences
     void accepted(uint32_t uid);
-    void left(const client::Author& author);
     // The author changes one file, which it empties first, and all its names are durable at once.
     void starts_afresh(const client::Author& author) { fresh_starters_.insert(author); }
     bool may_have_lapsed(const client::Author& author, Moment from, Moment to) const;
@@ -90,7 +89,6 @@ private:
 
     bool binds(const client::Author& fenced, const client::Author& caller) const;
     bool may_refuse(const Call& call) const;
-    void end_fences(const std::function<bool(const client::Author&)>& is_of);
 
     const client::OnLoss policy_;
     const Cause cause_;

@@ -69,6 +69,11 @@ public:
 
     void check_end() override {
         for (const auto& job : jobs_) job->check(stored_);
+        for (const InodeId ino : host_.synced) {
+            if (stored_.contains(ino) && stored_.at(ino).is_pending)
+                cluster_.fail(
+                    fmt::format("L5: inode {} was synced, but cannot be read", ino.value));
+        }
         if (book_.hazards() == 0 && mount_.setbacks() > 0)
             cluster_.fail("J2: the client has lost a session, a lease or a change without a cause");
         for (const LossBook::Change& change : book_.changes()) {
@@ -86,10 +91,9 @@ public:
 private:
     struct User {
         client::Author author;
-        bool is_away = false;
     };
     static constexpr client::Author kAdministrator{6, 0};
-    static constexpr Nanos kAbsenceNoticed = 3 * kSecond;
+    static constexpr uint64_t kGroupsInUse = 10;
 
     void after(Nanos most, Task task) {
         const auto time = static_cast<Nanos>(random_.below(static_cast<uint64_t>(most)));
@@ -99,11 +103,6 @@ private:
     void configure(client::ClientOptions& options) {
         host_.is_sole_writer = options.deferred().sole_writer;
         options.on_loss = policy_;
-        options.find_author = [this](client::Author author, const auto& done) {
-            if (!has_left(author)) return done("group");
-            book_.left(author);
-            done(std::nullopt);
-        };
     }
 
     void set_up() {
@@ -134,16 +133,6 @@ private:
 
     // --- the users
 
-    // Without a known group, all processes of the user count.
-    bool has_left(const client::Author& author) const {
-        const auto is_of = [&](const User& user) {
-            return author.group == 0 ? user.author.uid == author.uid : user.author == author;
-        };
-        return std::ranges::any_of(users_, is_of) &&
-               std::ranges::all_of(users_,
-                                   [&](const User& one) { return one.is_away || !is_of(one); });
-    }
-
     Command command_of(std::unique_ptr<ShellJob> job) {
         return [started = jobs_.emplace_back(std::move(job)).get()](const auto& done) {
             started->start(done);
@@ -162,26 +151,17 @@ private:
         if (is_finishing_) return ++users_done_ == std::size(users_) ? conclude() : void();
         const auto then = [this, &user](const Status& status) { rest(user, !status.is_ok()); };
         if (random_.chance(1, has_failed ? patience_ : 60))
-            return random_.chance(1, 3) ? leave(user) : review(user.author, true)(then);
+            return random_.chance(1, 3) ? restart(user) : review(user.author, true)(then);
         const Prng random(random_.next());
         command_of(random_.chance(1, has_failed ? 2 : 10)
                        ? make_chore(host_, user.author, random, old_)
                        : make_job(host_, user.author, random))(then);
     }
 
-    // A client that runs undisturbed must end the fence meanwhile.
-    void leave(User& user) {
-        user.is_away = true;
-        const auto calm = [this] {
-            const bool is_calm = !mix_.has_others && mount_.is_serving();
-            return is_calm ? std::optional(book_.hazards() + cluster_.crashes()) : std::nullopt;
-        };
-        const auto come_back = [=, this, &user, before = calm()] {
-            if (before && before == calm() && user.author.group != 0) book_.left(user.author);
-            user.is_away = false;
-            rest(user);
-        };
-        cluster_.world.at(cluster_.world.now() + kAbsenceNoticed, come_back);
+    // A restarted service has a new control group.
+    void restart(User& user) {
+        if (user.author.group != 0) user.author.group += kGroupsInUse;
+        rest(user);
     }
 
     // --- the end

@@ -107,7 +107,7 @@ Command Shell::call(LossBook::Call kind, Path& subject, Request request, Errc al
     return [=, this, &subject](const StatusDone& done) {
         const auto entry = std::make_shared<LossBook::Call>(kind);
         entry->author = caller_.author;
-        if (subject.born != LossBook::kNever) entry->victim_born = subject.born;
+        entry->may_end_fence = !is_tracked_ && kind.act == Act::remove;
         const auto send = [=, this, &subject](client::Vfs& vfs, const StatusDone& answer) {
             if (entry->began == 0) host_.book.begin(entry.get());
             client::Caller caller = caller_;
@@ -231,7 +231,7 @@ Command Shell::truncate(Path& file, uint64_t size) {
 client::Done<client::Opened> Shell::opened(Path& file, uint32_t flags, StatusDone done) {
     const auto keep = [=, this, &file](const Result<client::Opened>& open) {
         host_.mount.ledger().opened(open->handle);
-        file = {file.parent, file.name, open->attr.ino, file.born, open->handle, flags};
+        file = {file.parent, file.name, open->attr.ino, open->handle, flags};
         host_.files.insert(file.ino);
     };
     return on_ok(keep, std::move(done));
@@ -239,7 +239,6 @@ client::Done<client::Opened> Shell::opened(Path& file, uint32_t flags, StatusDon
 
 Command Shell::create(Path& file, uint32_t flags, Errc allowed) {
     const auto made = [=, this, &file](const Status&) {
-        file.born = is_tracked_ ? host_.book.now() : LossBook::kNever;
         if ((flags & client::OpenMode::kExclusive) != 0) note(ChangeKind::creation, file.ino, file);
         if (is_tracked_) host_.names.push_back(file.location());
     };
@@ -247,14 +246,20 @@ Command Shell::create(Path& file, uint32_t flags, Errc allowed) {
         const auto answer = opened(file, flags, on_ok(made, done));
         vfs.create(caller, file.parent->ino, file.name, 0644, flags, answer);
     };
-    return in_sequence({lookup(file), call({"create", Act::create, true}, file, request, allowed)});
+    const auto open_or_create = [=, this, &file] {
+        const bool is_repeated = file.ino && !is_tracked_;
+        return is_repeated ? open(file, flags)
+                           : call({"create", Act::create, true}, file, request, allowed);
+    };
+    return in_sequence({lookup(file), when_reached(open_or_create)});
 }
 
 Command Shell::open(Path& file, uint32_t flags) {
     const auto request = [=, this, &file](auto& vfs, const auto& caller, const StatusDone& done) {
         vfs.open(caller, file.ino, flags, opened(file, flags, done));
     };
-    return call({"open"}, file, request);
+    const bool empties = (flags & client::OpenMode::kTruncate) != 0;
+    return call({"open", empties ? Act::remove : Act::none, empties}, file, request);
 }
 
 Command Shell::write(Path& file, uint8_t byte, uint64_t size) {
@@ -295,7 +300,10 @@ Command Shell::fsync(Path& file) {
     };
     return in_sequence({just([&file] { file.is_reported = true; }),
                         call({"fsync"}, file, request),
-                        just([&file] { file.is_reported = false; })});
+                        just([this, &file] {
+                            file.is_reported = false;
+                            if (is_tracked_) host_.synced.insert(file.ino);
+                        })});
 }
 
 Command Shell::close(Path& file) {

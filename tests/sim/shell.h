@@ -33,6 +33,7 @@ struct ShellHost {
     int32_t last_pid = 0;
     uint64_t calls = 0;
     std::set<InodeId> files = {};              // that jobs have opened
+    std::set<InodeId> synced = {};             // through a descriptor of a job
     std::vector<client::Location> names = {};  // that jobs have created, oldest first
     std::vector<InodeId> written = {};         // likewise
 
@@ -53,7 +54,6 @@ protected:
         const Path* parent = nullptr;
         std::string name;
         InodeId ino = {};  // as last seen
-        LossBook::Moment born = 0;
         // While it is open:
         client::HandleId handle = 0;
         uint32_t flags = 0;

@@ -43,9 +43,10 @@ lumeo_cluster_test(inotify 18 tests/system/inotify/run as_local late_events iden
 lumeo_cluster_test(input 10 tests/system/input/run)
 lumeo_cluster_test(input_hung_mount 10 LONG system tests/system/input/run hung_mount)
 lumeo_cluster_test(losses_long 300 LONG system tests/system/losses/run
-    fence policies sqlite postgres full_disk)
+    fence outputs policies sqlite postgres full_disk)
 lumeo_cluster_test(losses_campaign 330 LONG faults tests/system/losses/run kills)
-lumeo_cluster_test(losses 70 tests/system/losses/run --count 3 fence eviction lost_guard kills)
+lumeo_cluster_test(losses 70 tests/system/losses/run --count 3
+    fence outputs eviction lost_guard kills)
 lumeo_cluster_test(manual_long 165 LONG system tests/system/manual/run)
 lumeo_cluster_test(manual 60 tests/system/manual/run SKIP rot a_chunkd_dies shards metads logs)
 lumeo_cluster_test(mirror_long 600 LONG system tests/system/mirror/run long)

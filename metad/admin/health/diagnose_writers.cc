@@ -86,7 +86,7 @@ Problem fenced_author(const WriterFacts::Fence& fence) {
                     fence.client.count,
                     fence.paths};
     if (!fence.binds_all && !fence.group.empty())
-        problem.next.push_back({"or end that service, container or login session", ""});
+        problem.next.push_back({"or restart that service or container, or log in again", ""});
     return problem;
 }
 

@@ -38,10 +38,10 @@ def fails_to_replace(job, name, error):
     assert job.returncode == 1 and re.search(f"cannot move.*{error}", said), said
 
 
-def lose_output(cause, author, mount, name):
+def lose_output(cause, author, mount, name, producer=PRODUCER):
     """Only the program holds the lock, so that `mv` is stopped by the fence alone."""
     client = mount.client()
-    program = LOCKER + PRODUCER if cause is lost_lock else PRODUCER
+    program = LOCKER + producer if cause is lost_lock else producer
     job = begin_replacement(author, mount, name, replacement(program, "$INPUTS/1/7"))
     cause(mount, client, f"mnt/{name}/lock")
     fails_to_replace(job, name, FENCED)
@@ -63,9 +63,9 @@ def status_names(code, *words):
 
 
 def is_stopped(author, here):
-    for command in "rm old", "mv old moved", "ln old linked", "truncate -s 1 old":
+    for command in "rm old", "mv old moved", "ln old linked", "truncate -s 1 old", "touch later":
         author.sh(here, command, FENCED, 1)
-    author.sh(here, "cat old >later; echo more >>later; rm later")
+    author.sh(here, "cat old >/dev/null; echo more >>spare")
 
 
 def goes_on(author, here):
@@ -81,7 +81,8 @@ def fence(cause):
     goes_on(ben, here)
     if Author.top:
         goes_on(Author(anna.uid, "login"), here)
-    status_names("CHANGES_LOST", f"user {anna.uid}", "/batch" if Author.top else "", "/job/new",
+    group = f"control group {(Author.top / 'batch').stat().st_ino}" if Author.top else ""
+    status_names("CHANGES_LOST", f"user {anna.uid}", group, "/job/new",
                  "lumeofs sync --accept-loss", os.path.abspath(mount.path))
     until(lambda: "lumeofs sync --accept-loss" in Path(mount.log).read_text())
 
@@ -100,19 +101,33 @@ def fence(cause):
         is_stopped(anna, here)
 
     anna.log_out()
-    if not Author.top:  # the user might have processes outside the lab's PID namespace
-        anna.sh(here, "lumeofs sync --accept-loss .")
-    until(lambda: not anna.is_fenced(mount))
-    goes_on(anna, here)
     anna.sh(here, "mv new data", FENCED, 1)
     anna.sh(here, "cat $INPUTS/1/7 >new; mv new data")
+    goes_on(anna, here)
     assert Path("mnt/job/data").read_bytes() == NEW
     until(lambda: "--accept-loss" not in problem("CHANGES_LOST") + problem("FILES_INCOMPLETE"))
     until(lambda: not problem("FILES_INCOMPLETE"))
     sh(f"lumeofs sync --accept-loss {here}")
     mount.unmount()
     sh("rm -r mnt/job")
-    return "it binds only its author, outlasts restarts, and ends when the author has left"
+    return "it binds only its author, outlasts restarts, and ends with its file"
+
+
+def outputs(cause):
+    mount, anna = Mount("outputs"), Author(60_007, "first-job")
+    here = lose_output(cause, anna, mount, "outputs", PRODUCER.replace("os.fsync(1)", "pass"))
+    anna.sh(here, "touch new.done", FENCED, 1)
+    until(lambda: os.stat("mnt/outputs/new").st_mtime == 0)  # so `make` builds it again
+    for author, place in (Author(60_008, "second-job"), here), (Author(0, "mover"), "mnt/outputs"):
+        author.sh(place, "cat new", FENCED, 1)
+        author.sh(place, MOVE, FENCED, 1)  # it copies the file when the rename fails
+    assert Path("mnt/outputs/data").read_bytes() == OLD
+    anna.sh(here, "cat $INPUTS/1/7 >new; touch new.done")
+    assert Path("mnt/outputs/new").read_bytes() == NEW
+    anna.sh(here, "lumeofs sync --accept-loss .")
+    mount.unmount()
+    sh("rm -r mnt/outputs")
+    return "nobody reads one that was never synced, and the next attempt replaces it"
 
 
 def policies(cause):
@@ -130,13 +145,6 @@ def policies(cause):
     goes_on(anna, here)
     anna.sh(here, "lumeofs sync .", "were lost", 1)
     anna.sh(here, "lumeofs sync .")
-
-    # Without a fence, a refused rename must not turn into a copy over its target.
-    status_names("FILES_INCOMPLETE", "/nobody/new")
-    for author, place in (ben, here), (Author(0, "mover"), "mnt/nobody"):
-        author.sh(place, "cat new >/dev/null")
-        author.sh(place, MOVE, FENCED, 1)
-    assert Path("mnt/nobody/data").read_bytes() == OLD
     mount.unmount()
 
     # Root's loss binds the users of its group, such as a service's workers.

@@ -12,7 +12,7 @@ from pathlib import Path
 from authors import FENCED, Author
 from causes import lost_lock
 from jobs import JOBS
-from lab import SEED, figure, sh, until
+from lab import SEED, figure, sh
 from mounts import Mount
 
 # Each loss is followed by a wait for the lost session or lock, so several mounts take turns.
@@ -95,15 +95,8 @@ class Host:
 
     def end_fence(self, author):
         author.sh(self.here, f"rm {self.file_of(author)}", FENCED, 1)
-        if self.random.random() < 0.5 or not Author.top:
-            author.sh(self.here, "lumeofs sync --accept-loss .")
-            assert not author.is_fenced(self.mount)
-            self.counts["accepted"] += 1
-        else:
-            author.log_out()
-            until(lambda: not author.is_fenced(self.mount))
-            author.log_in()
-            self.counts["left"] += 1
+        author.sh(self.here, "lumeofs sync --accept-loss .")
+        assert not author.is_fenced(self.mount)
 
     def turn(self, number):
         # The first kills cover each job, at a pause and in a new directory, where most is at stake.
@@ -173,4 +166,4 @@ def kills(count, causes):
     for name in "reported", "fenced", "gaps":
         figure(f"kills_{name}", counts[name])
     return ("{kills} kills; {reported} lost changes, {fenced} fenced an author, and {gaps} at a "
-            "pause left a visible gap; {accepted} authors accepted, {left} left").format_map(counts)
+            "pause left a visible gap").format_map(counts)

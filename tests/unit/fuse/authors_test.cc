@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The control groups of callers, and the search for an author's processes, on this kernel.
+// The control groups of callers, on this kernel.
 #include <doctest/doctest.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -11,8 +10,8 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "client/base/types.h"
 #include "common/env/await.h"
-#include "fuse/callers/author_search.h"
 #include "fuse/callers/control_groups.h"
 #include "fuse/callers/group_lookup.h"
 
@@ -44,10 +43,9 @@ struct TestGroup {
 
 bool can_make_groups() { return !TestGroup().directory.empty(); }
 
-// A process of that user in that group. It runs `work`, and then waits.
+// A process of that user in that group. It only waits.
 struct GroupMember {
-    GroupMember(
-        const TestGroup& group, uid_t uid, void (*work)() = [] {}) {
+    GroupMember(const TestGroup& group, uid_t uid) {
         int ends[2];
         REQUIRE(pipe(ends) == 0);
         const OwnedFd from(ends[0]), to(ends[1]);
@@ -56,8 +54,7 @@ struct GroupMember {
         if (pid == 0) {
             const bool is_in = setpgid(0, 0) == 0 && write(members.get(), "0", 1) == 1 &&
                                setresuid(uid, uid, uid) == 0;
-            if (write(to.get(), &is_in, 1) == 1) work();
-            _exit(pause());
+            _exit(write(to.get(), &is_in, 1) == 1 ? pause() : 1);
         }
         bool is_in = false;
         REQUIRE((read(from.get(), &is_in, 1) == 1 && is_in));
@@ -68,11 +65,6 @@ struct GroupMember {
     GroupMember(const GroupMember&) = delete;
     GroupMember& operator=(const GroupMember&) = delete;
 
-    void become_zombie() const {
-        siginfo_t ended = {};
-        kill(pid, SIGKILL);
-        REQUIRE(waitid(P_PID, static_cast<id_t>(pid), &ended, WEXITED | WNOWAIT) == 0);
-    }
     pid_t pid = 0;
 };
 
@@ -82,23 +74,10 @@ struct Authors {
     uint64_t find_group(pid_t thread) {
         return await<uint64_t>(loop, [&](auto done) { by_path.find(thread, done); });
     }
-    // A new search has no pause before it. "left": the author has.
-    std::string search(client::Author author, pid_t guard = 0) {
-        auto once = std::make_unique<AuthorSearch>(loop, guard);
-        auto name = await<std::string>(loop, [&](auto done) {
-            (*once)(author, [done](const auto& found) { done(found.value_or("left")); });
-        });
-        loop.run_and_wait([&] { once.reset(); });
-        return name;
-    }
-    // A search is also undecided while the process numbers start again.
-    bool has_left(client::Author author, pid_t guard = 0) {
-        return search(author, guard) == "left" || search(author, guard) == "left";
-    }
 
     RealLoop loop;
     GroupLookup quickest{loop}, by_path{loop, false};
-    TestGroup group, other;
+    TestGroup group;
 };
 
 TEST_CASE_FIXTURE(Authors, "the cache of groups takes a small share of a low descriptor limit") {
@@ -175,39 +154,6 @@ TEST_CASE_FIXTURE(Authors,
     }
     CHECK_FALSE(by_path.known(pid).has_value());
     CHECK_FALSE(quickest.known(pid).has_value());
-}
-
-TEST_CASE_FIXTURE(Authors,
-                  "an author stays while its group has a living process of its user" *
-                      doctest::skip(!can_make_groups())) {
-    const client::Author author{group.id(), kAuthorUid}, root{group.id(), 0};
-    const GroupMember own(group, kAuthorUid), colleague(group, kAuthorUid + 1);
-    const GroupMember elsewhere(other, kAuthorUid);
-    CHECK(search(author) == group_path_of(own.pid).value_or("no path"));
-    CHECK(has_left(author, own.pid));
-    own.become_zombie();
-    CHECK(has_left(author));
-    CHECK(search({0, kAuthorUid}) == "");
-    CHECK(search(root) != "left");
-    colleague.become_zombie();
-    CHECK(has_left(root));
-}
-
-TEST_CASE_FIXTURE(Authors,
-                  "an author whose process keeps forking and exiting has not left" *
-                      doctest::skip(!can_make_groups())) {
-    REQUIRE(prctl(PR_SET_CHILD_SUBREAPER, 1) == 0);
-    const auto handler = signal(SIGCHLD, SIG_IGN);
-    {
-        const GroupMember chain(group, kAuthorUid, [] {
-            for (int left = 20'000; left > 0; --left) {
-                if (fork() > 0) _exit(0);
-            }
-        });
-        for (int i = 0; i < 20; ++i) CHECK(search({group.id(), kAuthorUid}) != "left");
-    }
-    signal(SIGCHLD, handler);
-    prctl(PR_SET_CHILD_SUBREAPER, 0);
 }
 
 }  // namespace

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The fence that stops the author of a lost change (L3 to L5), for each cause of a loss.
+// The fence that stops the author of a lost change (L3, L4), for each cause of a loss.
 #include "tests/unit/handover/loss_fixture.h"
 
 namespace lumeofs::client_test {
@@ -12,23 +12,23 @@ TEST_CASE("data that is lost after its close fences its author until the loss is
         t.lose_closed_file(cause);
         CHECK(t.as(kAuthor).unlink(kRootInode, "data").code() == Errc::io);
         t.settle();
-        CHECK(t.refused(kAuthor) == kDestructive);
+        CHECK(t.refused(kAuthor) == kEveryCall);
         CHECK(t.mount->open(t.data, kWriteOnly | OpenMode::kTruncate).code() == Errc::io);
         CHECK(t.elsewhere(t.data).size() == 100);
         CHECK(t.refused(kColleague) == kNoCall);
         REQUIRE(t.status().fences.size() == 1);
         CHECK(t.status().fences[0].text() ==
-              "user 1000 in /job has lost changes to inode " + t.file.to_string() +
-                  ", and cannot remove, truncate, rename or link files");
+              "user 1000 in control group 5 has lost changes to inode " + t.file.to_string() +
+                  ", and cannot create, remove, truncate, rename or link files");
         t.accept(kColleague.uid);
-        CHECK(t.refused(kAuthor) == kDestructive);
+        CHECK(t.refused(kAuthor) == kEveryCall);
         t.accept(kAuthor.uid);
         CHECK(t.refused(kAuthor) == kNoCall);
         CHECK(t.status().fences.empty());
     }
 }
 
-TEST_CASE("a lost directory operation also stops its author's creations (L3)") {
+TEST_CASE("a lost directory operation fences its author (L3)") {
     for (const Cause cause : kCauses) {
         CAPTURE(cause);
         Losing t;
@@ -68,41 +68,13 @@ TEST_CASE("a write-only file fences its writer unless a write or fsync reports t
             if (last_call == "fsync") CHECK(t.mount->fsync(handle).code() == error_of(cause));
             t.close(handle);  // as an exit does, which ignores the result
             t.settle();
-            CHECK(t.refused(kAuthor) == (last_call == "none" ? kDestructive : kNoCall));
+            CHECK(t.refused(kAuthor) == (last_call == "none" ? kEveryCall : kNoCall));
             t.check_marked(t.other);
         }
     }
 }
 
-// When its rename is refused, Python's shutil.move copies the file over the target.
-TEST_CASE("an author who has failed to rename or link a marked file cannot copy it (L5)") {
-    for (const Cause cause : kCauses) {
-        CAPTURE(cause);
-        Losing t;
-        t.close(t.lose_open_file(cause, kReadWrite | OpenMode::kExclusive));
-        CHECK(t.publish(t.as(kAuthor)) == error_of(cause));
-        CHECK(t.mount->open(t.file, 0).code() == Errc::io);
-        t.settle();
-        t.restart();
-        CHECK(t.refused(kAuthor) == kNoCall);
-        CHECK(t.mount->open(t.file, 0).code() == Errc::io);
-        t.accept(kAuthor.uid);
-        CHECK(t.mount->open(t.file, 0).is_ok());
-
-        for (Namer* user : {&t.as(kColleague), &t.other}) {
-            CHECK(user->open(t.file, 0).is_ok());
-            const bool links = cause == Cause::conflict;
-            CHECK((links ? user->link(t.file, t.parent, "x").code() : t.publish(*user)) ==
-                  Errc::io);
-            CHECK(user->open(t.file, 0).code() == Errc::io);
-        }
-        REQUIRE(t.touch(t.other) == Errc::ok);
-        CHECK(t.mount->open(t.file, 0).is_ok());
-        CHECK(t.elsewhere(t.file) == pattern(1, kPiece));
-    }
-}
-
-TEST_CASE("a fenced author cannot copy a marked file (L5)") {
+TEST_CASE("a fenced author cannot copy a file that it has lost data of (L3)") {
     for (const Cause cause : causes(Cause::restart)) {
         CAPTURE(cause);
         Losing t;
@@ -137,7 +109,7 @@ TEST_CASE("the author of a file's data is its opener, also after an upgrade and 
     t.append(handle, kPiece);
     t.isolate();
     t.restart();
-    CHECK(t.refused(kAuthor) == kDestructive);
+    CHECK(t.refused(kAuthor) == kEveryCall);
     CHECK(t.refused(kColleague) == kNoCall);
 }
 
@@ -158,31 +130,6 @@ TEST_CASE("a fence binds one user of one group, or with root the whole group (L4
         t.lose_name(Cause::restart, row.author);
         for (const Author& who : row.bound) CHECK(t.refused(who) == kEveryCall);
         for (const Author& who : row.free) CHECK(t.refused(who) == kNoCall);
-    }
-}
-
-TEST_CASE("a fenced author can remove and empty only what was created after the loss (L4)") {
-    for (const Cause cause : causes(Cause::restart)) {
-        CAPTURE(cause);
-        Losing t;
-        t.lose_closed_file(cause);
-        t.settle();
-        Namer& author = t.as(kAuthor);
-        const InodeId later = t.private_directory("later");
-        for (const InodeId in : {kRootInode, later}) {
-            const InodeId scratch = *author.file(in, "scratch", 100);
-            CHECK(author.rename(in, "scratch", in, "result").code() == Errc::io);
-            CHECK(author.truncate(scratch, 0).is_ok());
-            CHECK(author.unlink(in, "scratch").is_ok());
-        }
-        CHECK(author.rmdir(later, "first").is_ok());
-        CHECK(author.unlink(kRootInode, "missing").code() == Errc::noent);
-        REQUIRE(t.close(t.create(kRootInode, "data", kWriteOnly).handle) == Errc::ok);
-        CHECK(author.unlink(kRootInode, "data").code() == Errc::io);  // that created nothing
-
-        REQUIRE(author.file(kRootInode, "between", 100).is_ok());
-        t.lose_another_file(cause);
-        CHECK(t.as(kAuthor).unlink(kRootInode, "between").code() == Errc::io);
     }
 }
 
@@ -248,10 +195,9 @@ TEST_CASE("on_loss=mount fences everybody, and on_loss=continue nobody") {
             CAPTURE(policy);
             Losing t({.on_loss = policy});
             t.lose_closed_file(cause);
-            t.departed = {kAuthor};
             t.settle();
             for (const Author& who : {kAuthor, Author{kOtherService, 0}})
-                CHECK(t.refused(who) == (policy == OnLoss::mount ? kDestructive : kNoCall));
+                CHECK(t.refused(who) == (policy == OnLoss::mount ? kEveryCall : kNoCall));
             CHECK(t.mount->sync_all().code() == error_of(cause));
             t.accept(kAuthor.uid);
             CHECK(t.refused(kColleague) == kNoCall);
@@ -260,31 +206,18 @@ TEST_CASE("on_loss=mount fences everybody, and on_loss=continue nobody") {
     }
 }
 
-TEST_CASE("a fence ends when its author has no process left") {
-    for (const Cause cause : causes(Cause::restart)) {
-        CAPTURE(cause);
-        Losing t;
-        t.departed = {kColleague, {kOtherService, kAuthor.uid}};
-        t.lose_closed_file(cause);
-        t.settle();
-        CHECK(t.refused(kAuthor) == kDestructive);
-        t.departed.insert(kAuthor);
-        t.cluster.run_for(kSecond);
-        CHECK(t.refused(kAuthor) == kNoCall);
-        t.check_marked(*t.mount);
-    }
-}
-
-TEST_CASE("news that an author has left does not end the fence of a later loss") {
+TEST_CASE("a tree whose directory another host has changed in an outage is not published (L3)") {
     Losing t;
-    t.is_slow = true;
-    t.lose_closed_file(Cause::write_back);
+    t.lose(Cause::conflict, t.dir, [&] {
+        for (const char* name : {"before", "new", "after"})
+            REQUIRE(t.as(kAuthor).file(t.dir, name, 100).is_ok());
+    });
     t.settle();
-    REQUIRE(t.unanswered.size() == 1);
-    t.lose_another_file(Cause::write_back);
-    t.unanswered[0](std::nullopt);
-    REQUIRE(t.status().fences.size() == 1);
-    CHECK(t.status().fences[0].inodes == std::vector{t.file});
+    REQUIRE(t.other.find(t.dir, "after").code() == Errc::noent);
+    CHECK(t.as(kAuthor).rename(kRootInode, "dir", kRootInode, "release").code() == Errc::io);
+    CHECK(t.other.find(kRootInode, "release").code() == Errc::noent);
+    t.accept(kAuthor.uid);
+    CHECK(t.mount->rename(kRootInode, "dir", kRootInode, "release").is_ok());
 }
 
 }  // namespace

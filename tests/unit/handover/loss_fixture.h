@@ -15,9 +15,10 @@ inline Release& simulated_release() {
     return release;
 }
 
-enum class Cause : uint8_t { restart, conflict, write_back, ended_session };
+// A restart finds no journal.
+enum class Cause : uint8_t { restart, conflict, write_back, ended_session, lost_lock };
 constexpr Cause kCauses[] = {
-    Cause::restart, Cause::conflict, Cause::write_back, Cause::ended_session};
+    Cause::restart, Cause::conflict, Cause::write_back, Cause::ended_session, Cause::lost_lock};
 
 // All of them in the long tier.
 inline std::vector<Cause> causes(Cause in_ci) {
@@ -35,8 +36,7 @@ constexpr uint64_t kPiece = 9'000;
 
 // Results of Losing::refused().
 inline const std::string kNoCall, kNewNames = "link rename ";
-inline const std::string kDestructive = kNewNames + "truncate unlink rmdir ";
-inline const std::string kEveryCall = "create " + kDestructive;
+inline const std::string kEveryCall = "create " + kNewNames + "truncate unlink rmdir ";
 
 struct LossSetup {
     OnLoss on_loss = OnLoss::author;
@@ -44,23 +44,15 @@ struct LossSetup {
     bool sole_writer = false;
 };
 
-// The control groups of the mount's host, and the release of its cluster.
+// The options of the mount, and the release of its cluster.
 struct MountHost {
     explicit MountHost(const LossSetup& setup) { simulated_release().newest_format = setup.format; }
     ~MountHost() { simulated_release().newest_format = kNewestFormat; }
-    ClientOptions mount_options(const LossSetup& setup) {
+    static ClientOptions mount_options(const LossSetup& setup) {
         ClientOptions options = setup.sole_writer ? deferring(true) : default_mount();
         options.on_loss = setup.on_loss;
-        options.find_author = [this](const Author& author, const auto& found) {
-            if (is_slow) return unanswered.push_back(found);
-            found(departed.contains(author) ? std::nullopt : std::optional<std::string>("/job"));
-        };
         return options;
     }
-
-    std::set<Author> departed;
-    bool is_slow = false;
-    std::vector<std::function<void(std::optional<std::string>)>> unanswered;
 };
 
 // The root has a good file `data` and the private directory `dir`. The file that loses data is
@@ -72,6 +64,7 @@ struct Losing : MountHost, Succession {
         : MountHost(setup), Succession(1, 1, mount_options(setup)) {
         start_ledger();
         data = *other.file(kRootInode, "data", 100);
+        lock_file = *other.file(kRootInode, "lock", 0);
         for (int i = 0; i < kProbes; ++i) {
             old_files.push_back(*other.file(kRootInode, "old" + std::to_string(i), 10));
             REQUIRE(other.mkdir(kRootInode, "empty" + std::to_string(i)).is_ok());
@@ -154,12 +147,25 @@ struct Losing : MountHost, Succession {
             for (const auto& logged : mutation.batch->ops) spoil_one(logged->op);
         };
     }
+    HandleId take_lock(Namer& user) const {
+        const HandleId handle = user.open(lock_file)->handle;
+        const Lock all{.owner = 1, .type = LockType::write, .pid = kHolder};
+        REQUIRE(user.wait<Lock>(
+                        [&](auto done) { user.vfs->lock({}, handle, all, LockWish::wait, done); })
+                    .is_ok());
+        return handle;
+    }
     // The calls of `change` return, and their effect on `ino` is lost.
     void lose(Cause cause, InodeId ino, const Task& change) {
         const auto losses = [this] { return status().writes_lost + status().changes_lost; };
         const uint64_t before = losses();
+        const HandleId lock = cause == Cause::lost_lock ? take_lock(*mount) : 0;
         cause == Cause::write_back ? spoil(ino) : isolate();
         change();
+        if (cause == Cause::lost_lock) {
+            mount->vfs->release(lock, [](const Status&) {});  // so it may have guarded anything
+            REQUIRE(other.close(take_lock(other)).is_ok());
+        }
         if (cause == Cause::restart) return restart();
         if (cause == Cause::ended_session) mount->lose_session();
         if (cause == Cause::conflict)
@@ -183,19 +189,16 @@ struct Losing : MountHost, Succession {
         settle();
     }
     // `program > dir/new` has ended, and only the creation was committed.
-    void lose_closed_file(Cause cause, const Author& who = kAuthor) {
-        as(who);
+    void lose_closed_file(
+        Cause cause, const Task& also = [] {}) {
+        as(kAuthor);
         const HandleId handle = create_new(dir, kWriteOnly);
         REQUIRE(mount->sync(dir).is_ok());
         lose(cause, file, [&] {
             append(handle);
             REQUIRE(close(handle) == Errc::ok);
+            also();
         });
-    }
-    void lose_another_file(Cause cause) {
-        cluster.run_for(kMinute);  // until closes return early again
-        dir = private_directory("again");
-        lose_closed_file(cause);
     }
     // A program has `new` open, and has lost the second of two writes.
     HandleId lose_open_file(Cause cause, uint32_t flags) {
@@ -207,7 +210,20 @@ struct Losing : MountHost, Succession {
         as(kAuthor);
         return handle;
     }
-    // The same with a program that is not fenced, and has closed the file.
+    // `program > new` has not synced, and has lost the second of two writes.
+    HandleId lose_output(
+        Cause cause, const Task& between = [] {}) {
+        as(kAuthor);
+        const HandleId handle = create_new(kRootInode, kWriteOnly);
+        append(handle);
+        cluster.run_for(kDirtyAgeMax);
+        between();
+        append(handle);  // takes the lease again, if need be
+        lose(cause, file, [&] { append(handle, kPiece); });
+        as(kAuthor);
+        return handle;
+    }
+    // As lose_open_file(), with a program that is not fenced, and has closed the file.
     void mark(Cause cause) {
         REQUIRE(close(lose_open_file(cause, kReadWrite)) == error_of(cause));
         settle();
@@ -232,7 +248,7 @@ struct Losing : MountHost, Succession {
         attempt("truncate", user.truncate(ino, 1).code());
         attempt("unlink", user.unlink(kRootInode, name).code());
         attempt("rmdir", user.rmdir(kRootInode, "empty" + n).code());
-        if (calls.ends_with(kDestructive)) {
+        if (calls == kEveryCall) {
             CHECK(other.lookup(name)->size == 10);
         } else {
             ++probes;
@@ -267,7 +283,7 @@ struct Losing : MountHost, Succession {
         return user.set(file, attrs).code();
     }
 
-    InodeId data, dir, parent, file;
+    InodeId data, lock_file, dir, parent, file;
     std::vector<InodeId> old_files;
     size_t probes = 0, made = 0;
 };

@@ -17,7 +17,6 @@ TEST_CASE("a file that lost data gets no new name on any host, but can be remove
         t.check_marked(t.other);
         CHECK(t.other.open(t.file, 0).code() == Errc::io);
         CHECK(t.as(kAuthor).unlink(t.parent, "new").is_ok());  // in spite of the fence
-        CHECK_FALSE(t.mount->vfs->parts().losses().has(client::LossKind::refusal));
     }
 }
 
@@ -39,6 +38,7 @@ TEST_CASE("a mark ends with a rewrite or a touch, and with nothing else (L2)") {
             case Cause::restart: t.rewrite(*t.mount, 0); break;
             case Cause::conflict: t.rewrite(t.other); break;
             case Cause::write_back: REQUIRE(t.touch(*t.mount) == Errc::ok); break;
+            case Cause::lost_lock:
             case Cause::ended_session: REQUIRE(t.touch(t.other) == Errc::ok); break;
         }
         t.settle();
@@ -107,26 +107,83 @@ TEST_CASE("a file that another host rewrote during the outage is not marked (L2)
     }
 }
 
-TEST_CASE("an author who could not read a file cannot replace it with its failed copy (L6)") {
-    for (const bool reads : {false, true}) {
-        CAPTURE(reads);
+TEST_CASE("nobody reads an output that has lost data, until it is written anew or touched (L5)") {
+    for (const Cause cause : kCauses) {
+        CAPTURE(cause);
         Losing t;
-        REQUIRE(t.close(t.create_new(kRootInode, kWriteOnly)) == Errc::ok);
-        const HandleId list = t.create_new(kRootInode, kWriteOnly | OpenMode::kAppend);
-        t.append(list);
-        REQUIRE(t.mount->sync_all().is_ok());
-        t.lose(Cause::restart, t.file, [&] { t.append(list); });
+        t.close(t.lose_output(cause));
+        CHECK(t.as(kColleague).open(t.file, 0).code() == Errc::io);
         t.settle();
-        Namer& author = t.as(kAuthor);
-        if (reads) {
-            REQUIRE(!author.open(t.file, 0).is_ok());
-            REQUIRE(!author.open(t.file, 0).is_ok());
+        for (Namer* user : {&t.as(kColleague), &t.other}) {
+            CHECK(user->open(t.file, 0).code() == Errc::io);
+            t.check_marked(*user);
         }
-        REQUIRE(author.file(kRootInode, "sorted", 0).is_ok());
-        CHECK(author.rename(kRootInode, "sorted", kRootInode, "new").is_ok() == !reads);
-        if (!reads) continue;
-        REQUIRE(t.touch(author) == Errc::ok);
-        CHECK(author.rename(kRootInode, "sorted", kRootInode, "new").is_ok());
+        if (cause == Cause::conflict) {
+            REQUIRE(t.touch(t.other) == Errc::ok);
+            CHECK(t.elsewhere(t.file) == pattern(1, kPiece));
+        } else {
+            t.rewrite(t.as(kAuthor));
+            CHECK(t.elsewhere(t.file) == pattern(2, 50));
+        }
+    }
+}
+
+TEST_CASE("a file with a synced byte stays readable, and keeps its time (L5)") {
+    for (const Cause cause : causes(Cause::ended_session)) {
+        for (const std::string sync : {"fsync", "barrier", "another host", "only a reader"}) {
+            CAPTURE(cause);
+            CAPTURE(sync);
+            Losing t;
+            t.close(t.lose_output(cause, [&] {
+                if (sync == "barrier") REQUIRE(t.mount->sync_all().is_ok());
+                if (sync == "another host") t.rewrite(t.other, 0);
+                if (sync == "only a reader") t.elsewhere(t.file);
+                if (sync != "fsync") return;
+                const HandleId second = t.mount->open(t.file, 0)->handle;
+                REQUIRE(t.mount->fsync(second).is_ok());
+                t.close(second);
+            }));
+            const FileTime mtime = t.other.lookup("new")->mtime;
+            t.settle();
+            CHECK(t.other.open(t.file, 0).is_ok() == (sync != "only a reader"));
+            CHECK(t.other.lookup("new")->mtime == mtime);
+            t.check_marked(t.other);
+        }
+    }
+}
+
+TEST_CASE("an output stays readable if its program has been told of a failed write-back (L5)") {
+    Losing t;
+    const HandleId handle = t.lose_output(Cause::write_back);
+    SUBCASE("by a write") { CHECK(t.mount->write(handle, 0, kOneByte).code() == Errc::fbig); }
+    SUBCASE("by an fsync") { CHECK(t.mount->fsync(handle).code() == Errc::fbig); }
+    t.close(handle);
+    t.settle();
+    CHECK(t.other.open(t.file, 0).is_ok());
+    t.check_marked(t.other);
+}
+
+TEST_CASE("a cluster in format 4 only marks an output (L5)") {
+    Losing t({.format = 4});
+    t.close(t.lose_output(Cause::ended_session));
+    t.settle();
+    CHECK(t.elsewhere(t.file).size() == kPiece);
+    t.check_marked(t.other);
+}
+
+TEST_CASE("an empty log that lost only its mode can be rotated (L2)") {
+    for (const Cause cause : {Cause::restart, Cause::ended_session, Cause::lost_lock}) {
+        CAPTURE(cause);
+        Losing t;
+        const HandleId log = t.create_new(kRootInode, kWriteOnly | OpenMode::kExclusive);
+        t.lose(cause, t.file, [&] { REQUIRE(t.mount->set_mode(t.file, 0640).is_ok()); });
+        t.close(log);
+        t.settle();
+        CHECK(t.refused(kAuthor) == kEveryCall);
+        CHECK(t.as({kOtherService, kAuthor.uid})
+                  .rename(kRootInode, "new", kRootInode, "log.1")
+                  .is_ok());
+        CHECK(t.elsewhere(t.file).empty());
     }
 }
 
@@ -142,7 +199,7 @@ TEST_CASE("a log that lost only appends can be rotated (L2)") {
         t.settle();
         CHECK(t.as(kColleague).rename(kRootInode, "new", kRootInode, "log.1").is_ok());
         CHECK(t.other.rename(kRootInode, "log.1", kRootInode, "data").is_ok());
-        CHECK(t.refused(kAuthor) == kDestructive);
+        CHECK(t.refused(kAuthor) == kEveryCall);
     }
 }
 

@@ -7,7 +7,12 @@ namespace {
 
 // One round of a service: empty `new`, write it, close it and rename it.
 Errc save(Losing& t, const std::string& name = "data") {
-    const Opened file = t.create(t.parent, "new", kWriteOnly | OpenMode::kTruncate);
+    constexpr uint32_t kFlags = kWriteOnly | OpenMode::kTruncate;
+    const Result<Attr> old = t.mount->find(t.parent, "new");  // as the kernel does
+    const Result<Opened> opened =
+        old ? t.mount->open(old->ino, kFlags) : t.create(t.parent, "new", kFlags);
+    if (!opened) return opened.code();
+    const Opened& file = *opened;
     const Errc written = t.mount->write(file.handle, 0, pattern(2, kPiece)).code();
     const Errc closed = t.close(file.handle);
     if (written != Errc::ok || closed != Errc::ok) return written != Errc::ok ? written : closed;
@@ -69,7 +74,7 @@ TEST_CASE("a fence ends when its file is removed, emptied or touched, and not ot
             REQUIRE(t.touch(author, FileTime::of(kDay)) == Errc::ok);
             REQUIRE(author.truncate(t.file, 5).is_ok());
             t.rewrite(author, OpenMode::kAppend);
-            CHECK(t.refused(kAuthor) == kDestructive);
+            CHECK(t.refused(kAuthor) == kEveryCall);
             if (end == "remove") CHECK(author.unlink(kRootInode, "new").is_ok());
             if (end == "empty") CHECK(author.truncate(t.file, 0).is_ok());
             if (end == "touch") CHECK(t.touch(author) == Errc::ok);
@@ -84,29 +89,29 @@ TEST_CASE("a fence ends when its file is removed, emptied or touched, and not ot
 
 TEST_CASE("a fence stays until the last of its files is gone, and after lost names (L6)") {
     Losing t;
-    t.lose_closed_file(Cause::ended_session);
-    t.settle();
-    const InodeId first = t.parent;
-    SUBCASE("of two files") {
-        t.lose_another_file(Cause::ended_session);
+    const auto lose_and_remove = [&](const Task& also) {
+        t.lose_closed_file(Cause::ended_session, also);
         t.settle();
-        REQUIRE(t.as(kAuthor).unlink(first, "new").is_ok());
-        CHECK(t.refused(kAuthor) == kDestructive);
-        REQUIRE(t.mount->unlink(t.parent, "new").is_ok());
+        REQUIRE(t.as(kAuthor).unlink(t.parent, "new").is_ok());
+        CHECK(t.refused(kAuthor) == kEveryCall);
+    };
+    SUBCASE("of two files") {
+        const HandleId second = t.create(kRootInode, "second", kWriteOnly).handle;
+        t.append(second);
+        lose_and_remove([&] { t.append(second); });
+        REQUIRE(t.mount->unlink(kRootInode, "second").is_ok());
         CHECK(t.refused(kAuthor) == kNoCall);
     }
     SUBCASE("of two names") {
+        t.lose_closed_file(Cause::ended_session);
+        t.settle();
         REQUIRE(t.touch(t.other) == Errc::ok);
         REQUIRE(t.other.link(t.file, kRootInode, "second").is_ok());
-        REQUIRE(t.as(kAuthor).unlink(first, "new").is_ok());
-        CHECK(t.refused(kAuthor) == kDestructive);
+        REQUIRE(t.as(kAuthor).unlink(t.parent, "new").is_ok());
+        CHECK(t.refused(kAuthor) == kEveryCall);
     }
     SUBCASE("of a file and a directory operation") {
-        t.cluster.run_for(kMinute);
-        t.dir = t.private_directory("again");
-        t.lose_name(Cause::ended_session);
-        REQUIRE(t.as(kAuthor).unlink(first, "new").is_ok());
-        CHECK(t.refused(kAuthor) == kEveryCall);
+        lose_and_remove([&] { REQUIRE(t.mount->mkdir(t.dir, "sub").is_ok()); });
     }
 }
 
@@ -118,7 +123,7 @@ TEST_CASE("a file whose creation by another user was lost does not count as remo
         t.append(t.as(kAuthor).open(t.file, kWriteOnly | OpenMode::kAppend)->handle);
     });
     t.settle();
-    CHECK(t.refused(kAuthor) == kDestructive);
+    CHECK(t.refused(kAuthor) == kEveryCall);
 }
 
 TEST_CASE("the loss of a file that was removed while it was open fences nobody (L6)") {
@@ -129,26 +134,6 @@ TEST_CASE("the loss of a file that was removed while it was open fences nobody (
     t.isolate();
     t.restart();
     CHECK(t.status().fences.empty());
-}
-
-TEST_CASE("a service replaces the file that it had renamed before its data was lost (L6)") {
-    Losing t;
-    t.lose_closed_file(Cause::ended_session);
-    t.settle();
-    const InodeId next = *t.as(kAuthor).file(t.dir, "next", 100);
-    CHECK(t.mount->rename(t.dir, "next", kRootInode, "data").code() == Errc::io);
-    CHECK(t.mount->rename(t.dir, "next", t.dir, "unused").code() == Errc::io);
-    SUBCASE("if it has lost nothing else") {
-        CHECK(t.mount->rename(t.dir, "next", t.dir, "new").is_ok());
-        CHECK(t.status().fences.empty());
-        CHECK(t.other.find(t.dir, "new")->ino == next);
-    }
-    SUBCASE("but not after a further loss") {
-        const InodeId first = t.dir;
-        t.lose_another_file(Cause::ended_session);
-        t.settle();
-        CHECK(t.as(kAuthor).rename(first, "next", first, "new").code() == Errc::io);
-    }
 }
 
 // --- reports
@@ -215,20 +200,6 @@ TEST_CASE("a write that was waiting when its session ended reports the loss (L3)
     t.settle();
     CHECK(t.refused(kAuthor) == kNoCall);
     t.check_marked(t.other);
-}
-
-TEST_CASE("a fence that rested in release 0.4.0 becomes the error of the next write (L3)") {
-    Losing t;
-    const HandleId handle = t.lose_open_file(Cause::write_back, kWriteOnly);
-    t.settle();
-    t.replace_client([](wire::SavedClientT& state) {
-        for (const auto& record : state.losses->records) {
-            if (record->kind == static_cast<uint8_t>(client::LossKind::fence))
-                record->flags |= client::LossEntry::kReported;
-        }
-    });
-    CHECK(t.refused(kAuthor) == kNoCall);
-    CHECK(t.mount->write(handle, 0, kOneByte).code() == Errc::fbig);
 }
 
 }  // namespace

@@ -25,7 +25,7 @@ TEST_CASE("neither a crash nor a live upgrade ends a fence or a mark, or undoes 
         }
         t.replace_client();
         t.settle();
-        CHECK(t.refused(kAuthor) == kDestructive);
+        CHECK(t.refused(kAuthor) == kEveryCall);
         CHECK(t.refused(kColleague) == kNoCall);
         t.check_marked(t.other);
         t.accept(kAuthor.uid);
@@ -42,7 +42,7 @@ TEST_CASE("a write can still report a loss to its program after a crash or an up
         const HandleId handle = t.lose_open_file(Cause::write_back, kWriteOnly);
         t.settle();
         crashes ? t.restart() : t.replace_client();
-        CHECK(t.refused(kAuthor) == kDestructive);
+        CHECK(t.refused(kAuthor) == kEveryCall);
         CHECK(t.mount->write(handle, 2 * kPiece, kOneByte).code() == Errc::fbig);
         CHECK(t.refused(kAuthor) == kNoCall);
     }
@@ -50,19 +50,18 @@ TEST_CASE("a write can still report a loss to its program after a crash or an up
 
 // --- barriers
 
-TEST_CASE(
-    "a barrier fails for the author and root until the loss is accepted, and once for others") {
+TEST_CASE("a barrier fails for the author until the loss is accepted, and once for others") {
     for (const Cause cause : causes(Cause::restart)) {
         CAPTURE(cause);
         Losing t;
         t.lose_closed_file(cause);
         for (const Errc bystander : {error_of(cause), Errc::ok}) {
             CHECK(t.as(kAuthor).sync_all().code() == error_of(cause));
-            CHECK(t.as({kOtherService, kAuthor.uid}).sync_all().code() == error_of(cause));
+            CHECK(t.as({kOtherService, kAuthor.uid}).sync_all().is_ok());  // this user was told
             CHECK(t.as(kColleague).sync_all().code() == bystander);
-            CHECK(t.as({kOtherService, 0}).sync_all().code() == error_of(cause));
+            CHECK(t.as({kOtherService, 0}).sync_all().code() == bystander);
         }
-        CHECK(t.refused(kAuthor) == kDestructive);
+        CHECK(t.refused(kAuthor) == kEveryCall);
         t.accept(kAuthor.uid);
         CHECK(t.mount->sync_all().is_ok());
     }
