@@ -55,6 +55,9 @@ public:
     Recorder(const Recorder&) = delete;
     Recorder& operator=(const Recorder&) = delete;
 
+    // A successor could not continue now, so no change may return from memory.
+    virtual bool lacks_records() const { return false; }
+
     // --- the session and its mutations
     virtual void session_changed() {}
     virtual void mutation_sent(const wire::MutationT&, View /*encoded*/, RequestId) {}

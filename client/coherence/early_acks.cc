@@ -27,7 +27,8 @@ bool EarlyAcks::keeps_up() {
     forget_committed();
     const Nanos age =
         std::max(names_.log().age(), closed_.empty() ? 0 : loop_.now() - closed_.front().at);
-    return meta_.responsive() && meta_.roomy() && age <= kUnconfirmedMax;
+    return meta_.responsive() && meta_.roomy() && !meta_.recorder().lacks_records() &&
+           age <= kUnconfirmedMax;
 }
 
 bool EarlyAcks::may_log_names() {

@@ -20,7 +20,7 @@ constexpr uint64_t kLimitsOfWrites = 6;
 constexpr size_t kRoomForOtherRecords = size_t{256} << 20;
 constexpr size_t kRoomForLostFiles = kRoomForOtherRecords / 2;
 constexpr Nanos kUpkeepEvery = 500 * kMillisecond;
-constexpr Nanos kUnusedMemoryKept = 5 * kSecond;
+constexpr Nanos kUnusedMemoryKept = kMinute;  // its first use costs five times a later one
 constexpr Nanos kFaultsCountFor = 30 * kSecond;
 // More than a client uses of any counter between two records of its session.
 constexpr uint64_t kCountersSkipped = uint64_t{1} << 40;
@@ -56,16 +56,33 @@ Journal::Journal(Mount& mount, RecordMemory memory)
 }
 
 Journal::Id Journal::add(const wire::JournalRecordT& record, View data) {
-    const bool had_failed = store_.has_failed();
     const Id id = store_.add(wire::encode_journal_record(record, builder_), data);
-    if (id == 0 && !had_failed)
-        LFS_LOG(warn, "the journal is out of memory: a crash of this client would lose changes");
+    if (id == RecordStore::kMissing && std::exchange(was_whole_, false)) {
+        LFS_LOG(warn, "the journal is out of memory: changes wait for their commits");
+        mount_.loop_.post([this] { add_missing_records(); });
+    }
     return id;
 }
 
 void Journal::replace(Id* id, const wire::JournalRecordT& record, View data) {
     const Transaction both(*this);
-    if (const Id added = add(record, data)) store_.erase(std::exchange(*id, added));
+    store_.erase(std::exchange(*id, add(record, data)));
+}
+
+// Those of changes end with their commits, and the others are written again.
+void Journal::add_missing_records() {
+    mount_.flusher_.flush_each(Inodes::Table(mount_.inodes_.all()), [] {});
+    if (session_ == RecordStore::kMissing) session_changed();
+    std::vector<InodePtr> files;
+    for (auto& [ino, file] : files_) {
+        if (file.id != RecordStore::kMissing) continue;
+        file.state = {};
+        files.push_back(file.inode);
+    }
+    for (const InodePtr& inode : files) file_changed(inode);
+    for (const auto& [ino, records] : locks_) {
+        if (std::ranges::count(records, RecordStore::kMissing) > 0) record_locks(ino);
+    }
 }
 
 void Journal::tick() {
@@ -74,6 +91,11 @@ void Journal::tick() {
     if (replay_ && replay_->is_running()) faults_end_at_ = now + kFaultsCountFor;
     if (now > faults_end_at_) store_.set_faults(0);
     if (mount_.salvage.pending() == 0) forget_saved_files();
+    if (store_.has_missing()) {
+        add_missing_records();
+    } else if (!std::exchange(was_whole_, true)) {
+        LFS_LOG(info, "the journal is whole again");
+    }
     if (locks_.empty()) return;
     const std::set<InodeId> locked = mount_.locks.held_in_outage();
     const Transaction all(*this);
@@ -370,10 +392,14 @@ void Journal::lock_changed(InodeId ino, const Lock& lock) {
     const LockSet& held = mount_.locks.held(ino);
     const Transaction all(*this);
     record_lock(ino, lock);
-    if (locks_[ino].size() <= 2 * held.size() + kSpareRecords) return;
+    if (locks_[ino].size() > 2 * held.size() + kSpareRecords) record_locks(ino);
+}
+
+void Journal::record_locks(InodeId ino) {
+    const Transaction all(*this);
     for (const Id id : std::exchange(locks_[ino], {})) store_.erase(id);
     record_lock(ino, Lock());
-    for (const Lock& one : held.all()) record_lock(ino, one);
+    for (const Lock& one : mount_.locks.held(ino).all()) record_lock(ino, one);
 }
 
 // --- the requests of programs

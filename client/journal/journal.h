@@ -9,6 +9,7 @@
 //   J4  A replay records all that it restores before it sends anything, so it can crash and repeat.
 //   J5  A journal that is damaged, or has crashed its clients, is not continued.
 //   J6  Its writes take at most 6 times the limit of dirty data. Further ones wait for a commit.
+//       While a record is missing for lack of memory, nothing returns from memory.
 //
 // docs/design/HANDOVER.md lists the records. single-thread: the loop.
 #pragma once
@@ -50,6 +51,7 @@ public:
     void lose_outcomes();
 
     // --- Recorder
+    bool lacks_records() const override { return store_.has_missing(); }
     void session_changed() override;
     void mutation_sent(const wire::MutationT& mutation, View encoded, RequestId request) override;
     void mutation_succeeded(const wire::MutationT& mutation,
@@ -123,6 +125,8 @@ private:
     void forget_saved_files();
     void record_lock(InodeId ino, const Lock& lock);
     void record_outcome(RequestId request, Effect effect, Outcome outcome);
+    void record_locks(InodeId ino);
+    void add_missing_records();
     void tick();
 
     Mount& mount_;
@@ -138,6 +142,7 @@ private:
     uint64_t written_space_ = 0;
     std::vector<Id> set_aside_;  // the records of lost files, until all recovery copies are saved
     uint64_t set_aside_space_ = 0;
+    bool was_whole_ = true;  // at the last tick
     bool knows_all_requests_ = true;
     bool has_lost_outcomes_ = false;  // until the inherited requests have failed
     Nanos written_at_ = 0;

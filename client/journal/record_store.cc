@@ -16,7 +16,7 @@ struct RecordStore::Header {
     uint64_t committed;  // the number of the last transaction
     uint64_t sums[2];    // by its lowest bit
     uint32_t used_blocks;
-    uint32_t has_failed;
+    uint32_t missing;  // records
     uint32_t faults;
     uint32_t readers;
 };
@@ -95,7 +95,7 @@ RecordStore::Contents RecordStore::read(View memory) {
     }
     Contents contents;
     for (auto& [serial, bytes] : by_serial) contents.records.push_back(std::move(bytes));
-    contents.is_whole = header.has_failed == 0 && header.committed % kStep == 0 &&
+    contents.is_whole = header.missing == 0 && header.committed % kStep == 0 &&
                         sum == header.sums[header.committed & 1];
     return contents;
 }
@@ -124,7 +124,7 @@ MutableView RecordStore::blocks(uint32_t first, uint32_t count) const {
     return memory_.bytes.subspan(layout_.blocks_at + first * kBlockBytes, count * kBlockBytes);
 }
 
-bool RecordStore::has_failed() const { return header().has_failed != 0; }
+bool RecordStore::has_missing() const { return header().missing != 0; }
 
 void RecordStore::set_faults(uint32_t faults) { header().faults = faults; }
 
@@ -149,9 +149,10 @@ bool RecordStore::make_free(size_t count) {
 
 RecordStore::Id RecordStore::add(View first, View second) {
     const size_t count = space_for(first.size() + second.size()) / kBlockBytes;
-    if (has_failed() || !make_free(count)) {
-        header().has_failed = 1;
-        return 0;
+    if (!make_free(count)) {
+        ++header().missing;
+        order_stores();
+        return kMissing;
     }
     begin();
     const RecordHead head{
@@ -190,9 +191,11 @@ RecordStore::Id RecordStore::add(View first, View second) {
 void RecordStore::erase(Id id) {
     if (id == 0) return;
     begin();
-    RecordHead& head = *reinterpret_cast<RecordHead*>(blocks(id, 1).data());
-    head.erased = header().committed + kStep;
-    sum_ -= head.checksum;
+    if (id != kMissing) {
+        RecordHead& head = *reinterpret_cast<RecordHead*>(blocks(id, 1).data());
+        head.erased = header().committed + kStep;
+        sum_ -= head.checksum;
+    }
     erased_.push_back(id);
     has_changes_ = true;
     commit();
@@ -205,7 +208,7 @@ void RecordStore::commit() {
     order_stores();
     header().committed += kStep;
     order_stores();
-    for (const Id id : erased_) free_chain(id);
+    for (const Id id : erased_) id == kMissing ? void(--header().missing) : free_chain(id);
     erased_.clear();
 }
 

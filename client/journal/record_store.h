@@ -28,6 +28,7 @@ struct RecordMemory {
 class RecordStore {
 public:
     using Id = uint32_t;  // 0: none
+    static constexpr Id kMissing = UINT32_MAX;
     static constexpr size_t kBlockBytes = 256;
 
     struct Contents {
@@ -44,11 +45,11 @@ public:
     // A call outside a transaction is one of its own. Transactions may be nested.
     void begin() { ++depth_; }
     void commit();
-    // The record is `first` and then `second`. Without room, the store fails for good: it takes no
-    // more records, and a reader finds it damaged.
+    // The record is `first` and then `second`. Without room it is kMissing, and a reader finds the
+    // store damaged until each such record has been erased.
     Id add(View first, View second = {});
     void erase(Id id);
-    bool has_failed() const;
+    bool has_missing() const;
     void set_faults(uint32_t faults);
 
     static size_t space_for(size_t record_bytes);

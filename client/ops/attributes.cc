@@ -290,6 +290,7 @@ bool Attributes::may_gather(const Caller& caller, const Inode& inode, const SetA
     const bool is_written = inodes_.handle(inode.last_writer) && !inode.opens.may_be_closed();
     if (!ours || !is_written || caller.check || caller.is_kernel_thread || !inode.held->attr_known)
         return false;
+    if (meta_.recorder().lacks_records()) return false;
     if (!inode.opens.is_new() && !changes_.acks().allowed().sole_writer) return false;
     if (sets_permissions(attrs) && (inode.held->attr.size > 0 || inode.unwritten.committing()))
         return false;

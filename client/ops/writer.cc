@@ -101,6 +101,7 @@ void Writer::write(const Caller& caller,
 
 bool Writer::writes_through(const Handle& file, const WriteJob& job) const {
     const Inode& inode = *file.inode;
+    if (job.way != Way::of_page && meta_.recorder().lacks_records()) return true;
     // The error must reach the call that has caused it.
     if (job.way != Way::of_page && flusher_.is_short_of_space()) return true;
     // Another mount has changed the file since the announcement. Repeating that might never end.

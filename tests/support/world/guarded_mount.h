@@ -73,7 +73,7 @@ public:
     // How often its clients have lost a session, a lease, a name log or a write-back.
     uint64_t setbacks() const;
     std::string state() const;  // for people
-    const JournalMemory& journal() const { return *memory_; }
+    JournalMemory& journal() const { return *memory_; }
     uint64_t commits() const { return commits_; }  // of the client that serves
 
     std::function<void(client::Vfs&)> on_start = [](client::Vfs&) {};  // of each client

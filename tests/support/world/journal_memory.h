@@ -31,6 +31,7 @@ public:
     // The result keeps this object alive.
     client::RecordMemory for_store(std::function<void()> before_commit) {
         const auto reserve = [self = shared_from_this()](MutableView part) {
+            if (self->is_exhausted) return false;
             self->reserved_[self->offset_of(part)] = part.size();
             return true;
         };
@@ -64,6 +65,8 @@ public:
             bytes_[at] ^= static_cast<uint8_t>(1U << random.below(8));
         }
     }
+
+    bool is_exhausted = false;  // no further part can be reserved
 
 private:
     size_t offset_of(View part) const { return static_cast<size_t>(part.data() - bytes_.data()); }

@@ -332,4 +332,27 @@ TEST_CASE("the journal is bounded under overwrites and tiny appends, and they go
     CHECK(stored.back() == static_cast<uint8_t>(count - 1));
 }
 
+TEST_CASE("a journal that cannot grow acknowledges nothing that a crash would lose (J6)") {
+    Crashing t;
+    const InodeId dir = t.private_directory("dir");
+    const Crashing::File earlier = with_unwritten(t, "earlier", Crashing::kWrite);
+    const Crashing::File file = t.create(kRootInode, "file", Crashing::kUpdate);
+    t.lock(file, LockType::write);
+    t.host.journal().is_exhausted = true;
+    const Bytes large = pattern(3, 600'000);
+    t.write(file, 0, large);
+    CHECK(t.cluster.committed(file.ino).size == large.size());
+    t.cluster.run_for(100 * kMillisecond);
+    CHECK(t.cluster.committed(earlier.ino).size == kOurs.size());
+    // The journal is whole again, and takes what fits.
+    t.write(file, large.size(), kOurs);
+    t.save(dir, "new", 100);
+    CHECK(t.cluster.committed(file.ino).size == large.size());
+    crash_now(t);
+    check_undisturbed(t);
+    CHECK(t.is_locked(file.ino, 0));
+    CHECK(t.contents(file.ino).size() == large.size() + kOurs.size());
+    CHECK(t.contents("dir/new").size() == 100);
+}
+
 }  // namespace lumeofs::client_test

@@ -191,7 +191,7 @@ TEST_CASE("a record store releases unused memory, and keeps its records") {
     }
 }
 
-TEST_CASE("a record store without room reads as damaged, with its older records (J1)") {
+TEST_CASE("a record store reads as damaged while it lacks a record, with the others (J1)") {
     Bytes bytes(kStoreHeaderBytes + 2 * kSegmentBytes);
     RecordMemory memory{bytes};
     size_t fitting = 5;
@@ -203,13 +203,18 @@ TEST_CASE("a record store without room reads as damaged, with its older records 
     RecordStore store(memory);
     const Bytes record(100'000, 1);
     std::vector<RecordStore::Id> ids;
-    while (const RecordStore::Id id = store.add(record)) ids.push_back(id);
-    REQUIRE(ids.size() == fitting);
-    CHECK(store.has_failed());
+    while (!store.has_missing()) ids.push_back(store.add(record));
+    REQUIRE(ids.size() == fitting + 1);
     store.erase(ids.front());
-    CHECK(store.add(record) == 0);
     CHECK_FALSE(RecordStore::read(bytes).is_whole);
     CHECK(has_records(RecordStore::read(bytes), std::vector(fitting - 1, record)));
+    store.begin();
+    store.erase(ids.back());
+    CHECK(store.add(record) != RecordStore::kMissing);
+    CHECK_FALSE(RecordStore::read(bytes).is_whole);
+    store.commit();
+    CHECK(RecordStore::read(bytes).is_whole);
+    CHECK(has_records(RecordStore::read(bytes), std::vector(fitting, record)));
 }
 
 TEST_CASE("a journal is continued only if its records fit together (J5)") {
