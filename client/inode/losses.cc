@@ -434,6 +434,7 @@ void Losses::bind_mark(InodeId ino, uint64_t foreign_version) {
 
 // A loss during the call is one that its caller cannot have known of.
 void Losses::discarded(InodeId ino, const Counts& began) {
+    if (planted_bug("client.fence_outlives_file")) return;
     lost_.erase_if(lost_.of(LossKind::fence, ino), [&](const auto&, const auto& fence) {
         return !fence.has(LossEntry::kOfNames) && fence.number <= serial_of(began);
     });

@@ -246,7 +246,7 @@ void Writer::fsync(const Caller& caller, const HandlePtr& file, bool datasync, S
         done(status.is_ok() ? lost : status);
     };
     if (file->inode->is_lost()) return tell(ok_status());
-    file->inode->unwritten.output_ended();
+    if (!planted_bug("client.synced_file_is_output")) file->inode->unwritten.output_ended();
     flusher_.flush(file->inode, datasync, std::move(tell));
 }
 

@@ -81,6 +81,8 @@ constexpr PlantedBug kPlanted[] = {
     {"client.ledger_forgets_fences", 0, 7, "only-restarts,-all"},
     {"client.fence_binds_all_users", 0, 7, "only-restarts,-all"},
     {"client.full_volume_fenced", 0, 38, "only-restarts,-all"},
+    {"client.fence_outlives_file", 0, 5, "only-restarts,-all"},
+    {"client.synced_file_is_output", 0, 29, "only-restarts,-all"},
     {"client.synced_removal_logged", 0, 104, "only-restarts,-all"},
     {"client.journal_forgets_appends", 0, 1, "only-restarts,-all"},
     {"client.journal_forgets_mutations", 0, 1, "only-restarts,-all"},
