@@ -18,7 +18,6 @@
 #include "common/rpc/nng_transport.h"
 #include "mirror/reunion.h"
 #include "mirror/rounds.h"
-#include "mirror/settings.h"
 
 using namespace lumeofs;
 using namespace lumeofs::mirror;
