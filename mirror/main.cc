@@ -6,7 +6,6 @@
 
 #include <cstdio>
 
-#include "common/base/log.h"
 #include "common/base/quantities.h"
 #include "common/base/version.h"
 #include "common/base/volume_words.h"
@@ -18,6 +17,7 @@
 #include "common/rpc/nng_transport.h"
 #include "mirror/reunion.h"
 #include "mirror/rounds.h"
+#include "mirror/settings.h"
 
 using namespace lumeofs;
 using namespace lumeofs::mirror;
