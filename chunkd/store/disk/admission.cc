@@ -483,7 +483,9 @@ Status Admission::take_units(uint32_t first_block, uint32_t end_block, bool dire
         auto it = taken_.find(unit - 1);
         hint = it != taken_.end() ? it->second : chunk_.unit_of(unit - 1);
     }
-    auto units = home_.allocate(static_cast<uint32_t>(wanted.size()), hint, direct);
+    // Copies are background work: a cheaper sync is not worth writing their space twice.
+    const bool wants_written = direct && record_.change.kind != RecordKind::rewrite;
+    auto units = home_.allocate(static_cast<uint32_t>(wanted.size()), hint, wants_written);
     LFS_TRY(health_.check(units.status()));
     for (size_t i = 0; i < wanted.size(); ++i) {
         taken_[wanted[i]] = (*units)[i];

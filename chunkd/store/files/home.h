@@ -53,9 +53,9 @@ public:
     std::string holes_marker() const { return options_.dir + "/holes"; }  // exists if we made some
 
     // `count` free units, in as few runs as it can, near behind unit `hint` if that is not kNoUnit.
-    // `direct`: for writes that are acknowledged with the next log batch. They want written units;
-    // if few are needed and none are left, some more are made now, because one sync of the file for
-    // many small direct writes is far cheaper than one for each (the conversion of an unwritten
+    // `direct`: for direct writes that a client waits for. They want written units; if few are
+    // needed and none are left, some more are made now, because one sync of the file for many
+    // small direct writes is far cheaper than one for each (the conversion of an unwritten
     // extent waits for the journal of the host's file system). Large ones rather pay that than
     // write twice. nospc: not even by growing; nothing was taken then. io: growing failed.
     Result<std::vector<uint32_t>> allocate(uint32_t count, uint32_t hint, bool direct);
@@ -217,7 +217,7 @@ private:
     uint64_t occupied_words_ = 0;  // of used_: the others are free runs of 64 units
     std::set<size_t> dirty_files_;
     uint32_t cursor_ = 0;        // where the next direct write without a hint looks first
-    uint32_t image_cursor_ = 0;  // and the next image
+    uint32_t image_cursor_ = 0;  // and the next image or copy
     uint32_t run_cursor_ = 0;    // and the next large write
     Buffer zeros_;
     uint32_t fill_cursor_ = 0;

@@ -149,6 +149,44 @@ TEST_CASE("a power cut at every disk operation of a trace") {
     CHECK(crashes > 200);
 }
 
+// Appends cells as an encoder does. Returns the number of bytes that were acknowledged.
+size_t append_cells(StoreFixture& f, View shard, size_t cell_bytes) {
+    if (!f.open().is_ok() || !f.create(kA).is_ok()) return 0;
+    size_t end = 0;
+    for (; end < shard.size(); end += cell_bytes) {
+        const BlockData cell = copied_blocks(end, shard.subspan(end, cell_bytes));
+        const auto answer = std::make_shared<Status>(Errc::unavailable);
+        const auto done = [answer](const Status& status) { *answer = status; };
+        const WriteName newest{f.epoch, Incarnation{1}, f.sequence};
+        if (!f.store->rewrite_blocks(kA, cell, newest, end + cell_bytes, done).is_ok()) break;
+        f.loop.run_ready();
+        if (!answer->is_ok()) break;
+        if (end == 2 * cell_bytes) ignore(f.store->checkpoint_now(), "the next cell fails too");
+    }
+    return end;
+}
+
+TEST_CASE("a power cut at every disk operation of a copy into space that was never written") {
+    Quiet quiet;
+    for (const size_t cell_bytes : {size_t{20} << 10, size_t{512} << 10}) {
+        const Bytes shard = pattern(5 * cell_bytes, cell_bytes);
+        size_t acknowledged = 0;
+        for (uint64_t op = 1; acknowledged < shard.size(); ++op) {
+            CAPTURE(op);
+            REQUIRE(op < 1'000);
+            StoreFixture f(crash_options(1));
+            f.disk.fail_power_after(op);
+            acknowledged = append_cells(f, shard, cell_bytes);
+            REQUIRE(f.power_cycle(op).is_ok());
+            const uint64_t length = f.store->has(kA) ? f.store->meta(kA)->length : 0;
+            REQUIRE(length >= acknowledged);
+            const Result<Bytes> found = f.get(kA, 0, length);
+            REQUIRE_MESSAGE(found.is_ok(), found.status().to_string());
+            REQUIRE(std::ranges::equal(*found, View(shard).first(length)));
+        }
+    }
+}
+
 TEST_CASE("many random traces, cut somewhere") {
     Quiet quiet;
     const char* soak = std::getenv("LUMEO_SOAK");  // so many more traces

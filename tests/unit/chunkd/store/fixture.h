@@ -39,6 +39,18 @@ inline Bytes pattern(size_t size, uint64_t seed) {
     return bytes;
 }
 
+// Whole blocks, as a shard or a joining replica receives them.
+inline BlockData copied_blocks(uint64_t offset, View bytes) {
+    BlockData blocks;
+    blocks.first_block = offset / kBlockSize;
+    blocks.data = Buffer::copy_of(bytes);
+    for (size_t at = 0; at < bytes.size(); at += kBlockSize)
+        blocks.plain.push_back(checksum(bytes.subspan(at, kBlockSize)));
+    blocks.hole.resize(blocks.plain.size());
+    blocks.deduplicate = true;
+    return blocks;
+}
+
 inline StoreOptions small_options() {
     StoreOptions options;
     options.dirs = {"/disk"};

@@ -41,13 +41,7 @@ Status create_in_family(StoreFixture& f, ChunkId chunk) {
 
 // As a joiner gets it.
 Status fill_with(StoreFixture& f, ChunkId chunk, uint64_t offset, View bytes) {
-    BlockData blocks;
-    blocks.first_block = offset / kBlockSize;
-    blocks.data = Buffer::copy_of(bytes);
-    for (size_t at = 0; at < bytes.size(); at += kBlockSize)
-        blocks.plain.push_back(checksum(bytes.subspan(at, kBlockSize)));
-    blocks.hole.resize(blocks.plain.size());
-    blocks.deduplicate = true;
+    const BlockData blocks = copied_blocks(offset, bytes);
     LFS_ASSIGN(const ChunkMeta meta, f.store->meta(chunk));
     LFS_TRY(f.store->rewrite_blocks(chunk, blocks, meta.applied, offset + bytes.size(), {}));
     f.loop.run_ready();

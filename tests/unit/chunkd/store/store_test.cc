@@ -348,6 +348,38 @@ TEST_CASE("what was carried home lately is read without the disk") {
     CHECK(!f.store->scrub(1000).empty());  // looks at the disk itself
 }
 
+// The number of disk writes for 12 MiB in cells of the encoder's size.
+uint64_t writes_for_cells(uint64_t fill_ahead, bool are_copies) {
+    constexpr uint64_t kCellBytes = 512 << 10;
+    StoreOptions options = small_options();
+    options.fill_ahead = fill_ahead;
+    StoreFixture f(options);
+    REQUIRE(f.open().is_ok());
+    REQUIRE(f.create(kA).is_ok());
+    REQUIRE(f.create(kB).is_ok());
+    REQUIRE(f.put(kB, 0, pattern(2 << 20, 1)).is_ok());
+    f.loop.run_for(10 * kSecond);  // the store fills some space once, at its start
+    uint64_t writes = 0;
+    f.disk.set_delay_hook([&writes](sim::DiskOp op) { writes += op == sim::DiskOp::write; });
+    const WriteName as_of = f.store->meta(kA)->applied;
+    for (uint64_t at = 0; at < 24 * kCellBytes; at += kCellBytes) {
+        const Bytes cell = pattern(kCellBytes, at);
+        const Status written =
+            are_copies
+                ? f.store->rewrite_blocks(kA, copied_blocks(at, cell), as_of, at + kCellBytes, {})
+                : f.put(kA, at, cell);
+        REQUIRE(written.is_ok());
+        f.loop.run_for(kSecond);
+    }
+    f.disk.set_delay_hook({});
+    return writes;
+}
+
+TEST_CASE("space is filled ahead for the writes of clients, but not for copies") {
+    CHECK(writes_for_cells(1 << 20, true) == writes_for_cells(0, true));
+    CHECK(writes_for_cells(1 << 20, false) >= writes_for_cells(0, false) + 8);
+}
+
 TEST_CASE("idle time fills home space ahead") {
     StoreOptions options = small_options();
     options.fill_ahead = 4 << 20;
