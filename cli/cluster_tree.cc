@@ -10,14 +10,20 @@
 namespace lumeofs::cli {
 namespace {
 
+client::Path remote_path(const TreePath& place) {
+    if (!place.directory) return place.path;
+    return {place.directory, place.path.substr(place.path.rfind('/') + 1)};
+}
+
 class ClusterTree final : public FileTree {
 public:
     explicit ClusterTree(client::RemoteFs& fs) : fs_(fs) {}
 
-    Result<TreeEntry> find(const std::string& path, bool follow) override {
+    Result<TreeEntry> find(const TreePath& place, bool follow) override {
+        const client::Path path = remote_path(place);
         const Result<client::Attr> attr = follow ? fs_.find(path) : fs_.find_link(path);
         if (!attr) return attr.code();
-        return TreeEntry{path, *attr};
+        return TreeEntry{place.path, *attr};
     }
 
     Result<std::vector<std::string>> list(const TreeEntry& directory) override {
@@ -33,6 +39,8 @@ public:
     }
 
     Result<XattrValues> xattrs(const TreeEntry& entry) override {
+        if (entry.attr.xattrs.is_complete() && entry.attr.xattrs.names().empty())
+            return XattrValues();
         LFS_ASSIGN(const Bytes listed, fs_.list_xattrs(entry.attr.ino));
         const std::vector<std::string> names =
             absl::StrSplit(to_absl(as_text(listed)), '\0', absl::SkipEmpty());
@@ -53,36 +61,45 @@ public:
         return size;
     }
 
-    Status store(const std::string& path,
-                 const client::Attr& like,
-                 const DataSource& source) override {
+    Status store(const TreePath& place, const StoredFile& file) override {
         const auto fill = [&](client::HandleId handle) -> Status {
             uint64_t end = 0;
             const DataSink write = [&](uint64_t offset, const Buffer& data) {
                 end = offset + data.size();
                 return fs_.write(handle, offset, data);
             };
-            LFS_ASSIGN(const uint64_t size, source(write));
+            LFS_ASSIGN(const uint64_t size, file.source(write));
             return end < size ? write(size - 1, Buffer::copy_of(Bytes(1))) : ok_status();
         };
-        return fs_.upload(path, like.mode & 07777, std::min(like.size, like.allocated), fill);
+        const auto before_naming = [&](const client::Attr& staged) {
+            file.before_naming({place.path, staged});
+        };
+        return fs_.upload(remote_path(place),
+                          {.mode = file.like.mode & 07777,
+                           .size = std::min(file.like.size, file.like.allocated),
+                           .fill = fill,
+                           .before_naming = before_naming,
+                           .is_new = file.target == StoredFile::Target::absent,
+                           .is_alone = file.is_alone});
     }
 
-    Status make(const std::string& path,
-                const client::Attr& like,
-                const std::string& target) override {
-        return fs_.make_node(path, like.mode, like.rdev, target).status();
+    Result<TreeEntry> make(const TreePath& place,
+                           const client::Attr& like,
+                           const std::string& target) override {
+        LFS_ASSIGN(const client::Attr made,
+                   fs_.make_node(remote_path(place), like.mode, like.rdev, target));
+        return TreeEntry{place.path, made};
     }
 
-    Status link(const TreeEntry& file, const std::string& path) override {
-        return fs_.link(file.attr.ino, path);
+    Status link(const TreeEntry& file, const TreePath& place) override {
+        return fs_.link(file.attr.ino, remote_path(place));
     }
 
-    Status rename(const std::string& from, const std::string& to) override {
-        return fs_.rename(from, to, true);
+    Status rename(const TreePath& from, const TreePath& to) override {
+        return fs_.rename(remote_path(from), remote_path(to), true);
     }
 
-    Status remove(const std::string& path) override { return fs_.remove(path); }
+    Status remove(const TreePath& place) override { return fs_.remove(remote_path(place)); }
 
     Status change(const TreeEntry& entry, const client::SetAttrs& changes) override {
         return fs_.set_attributes(entry.attr.ino, changes).status();
@@ -112,11 +129,11 @@ private:
                 offset = *next;
             }
             LFS_ASSIGN(const client::ReadData data, fs_.read(file.handle, offset, kTransferPiece));
-            if (data.size == 0) return offset;
             for (const Buffer& part : data.parts) {
                 LFS_TRY(sink(offset, part));
                 offset += part.size();
             }
+            if (data.size < kTransferPiece) return offset;
         }
     }
 

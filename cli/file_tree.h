@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // FileTree: one side of a copy, either this host's files or the cluster's.
 // A symbolic link at the end of a path is followed only where stated, or before a trailing slash.
-// Blocking; single-thread: main.
+// Blocking; thread-safe.
 #pragma once
 
 #include <map>
@@ -20,16 +20,34 @@ struct TreeEntry {
     bool is_sparse() const { return attr.allocated < attr.size; }
 };
 
+// A name in a tree. If its directory is known, the cluster need not resolve the path.
+struct TreePath {
+    std::string path;
+    InodeId directory = {};
+};
+
 using XattrValues = std::map<std::string, std::string>;
 using DataSink = std::function<Status(uint64_t offset, const Buffer& data)>;
 // Passes a file's data in ascending order, possibly without its holes, and returns its size.
 using DataSource = std::function<Result<uint64_t>(const DataSink&)>;
 
+struct StoredFile {
+    // As far as the caller knows. Only an unknown target may be a link, which is then followed.
+    enum class Target : uint8_t { unknown, absent, regular };
+
+    Target target = Target::unknown;
+    client::Attr like;  // the mode and size are used
+    DataSource source;
+    // Called only if the tree can change the attributes of this file before it has a name.
+    std::function<void(const TreeEntry&)> before_naming;
+    bool is_alone = true;  // no other file is being stored
+};
+
 class FileTree {
 public:
     virtual ~FileTree() = default;
 
-    virtual Result<TreeEntry> find(const std::string& path, bool follow) = 0;
+    virtual Result<TreeEntry> find(const TreePath& place, bool follow) = 0;
     virtual Result<std::vector<std::string>> list(const TreeEntry& directory) = 0;
     virtual Result<std::string> read_link(const TreeEntry& link) = 0;
     virtual Result<XattrValues> xattrs(const TreeEntry& entry) = 0;
@@ -37,18 +55,16 @@ public:
     virtual Status check_readable(const TreeEntry& /*file*/) { return ok_status(); }
     virtual Result<uint64_t> read(const TreeEntry& file, const DataSink& sink) = 0;
 
-    // Writes a file, following links. `path` changes only once `source` has succeeded. An existing
-    // file keeps its owner and its other names. Of `like`, the mode and size are used.
-    virtual Status store(const std::string& path,
-                         const client::Attr& like,
-                         const DataSource& source) = 0;
+    // `place` changes only once the source has succeeded. An existing file keeps its owner and its
+    // other names.
+    virtual Status store(const TreePath& place, const StoredFile& file) = 0;
     // Creates a directory, a special file or a symbolic link to `target`.
-    virtual Status make(const std::string& path,
-                        const client::Attr& like,
-                        const std::string& target) = 0;
-    virtual Status link(const TreeEntry& file, const std::string& path) = 0;
-    virtual Status rename(const std::string& from, const std::string& to) = 0;
-    virtual Status remove(const std::string& path) = 0;
+    virtual Result<TreeEntry> make(const TreePath& place,
+                                   const client::Attr& like,
+                                   const std::string& target) = 0;
+    virtual Status link(const TreeEntry& file, const TreePath& place) = 0;
+    virtual Status rename(const TreePath& from, const TreePath& to) = 0;
+    virtual Status remove(const TreePath& place) = 0;
     // Owner, group, mode, and both times or neither.
     virtual Status change(const TreeEntry& entry, const client::SetAttrs& changes) = 0;
     virtual Status set_xattr(const TreeEntry& entry,
@@ -61,6 +77,9 @@ std::unique_ptr<FileTree> local_tree();
 std::unique_ptr<FileTree> cluster_tree(client::RemoteFs& fs);
 
 std::string below(const std::string& directory, const std::string& name);
+inline TreePath place_in(const TreeEntry& directory, const std::string& name) {
+    return {below(directory.path, name), directory.attr.ino};
+}
 // An unused hidden name in the directory of `path`.
 std::string temporary_beside(const std::string& path);
 

@@ -84,12 +84,11 @@ Status refuse_root(const HostMount& mount) {
 }
 
 Result<std::string> root_in_session(const HostMount& mount, InodeId root, Call& call) {
-    client::RemoteFs fs(call.key());
-    LFS_TRY(open_session(call, fs));
+    LFS_ASSIGN(Session* const fs, session_of(call));
     LFS_ASSIGN(const std::string group, required_attribute(mount, kVolumeAttribute));
-    if (group != std::to_string(fs.volume_group()))
+    if (group != std::to_string(fs->volume_group()))
         return refuse_path(mount.point + " is in another volume, which --volume must name");
-    Result<std::string> path = fs.path_of(root);
+    Result<std::string> path = fs->path_of(root);
     if (!path) return refuse_root(mount);
     return path;
 }
@@ -197,7 +196,8 @@ Result<Arguments> translate_host_paths(const std::vector<HostMount>& table,
 Status VolumeProbe::open() {
     LFS_TRY(call_.read_key());
     if (!starts_at_export(typed_, call_)) return ok_status();
-    return open_session(call_, session_.emplace(call_.key()));
+    LFS_ASSIGN(session_, session_of(call_));
+    return ok_status();
 }
 
 Result<uint64_t> VolumeProbe::inode_at(const std::string& path) {

@@ -10,7 +10,7 @@
 #include <map>
 
 #include "cli/arguments.h"
-#include "client/remote/remote_fs.h"
+#include "cli/sessions.h"
 #include "common/config/addresses.h"
 #include "common/env/mount_table.h"
 
@@ -49,7 +49,7 @@ private:
 
     const Arguments typed_;
     Call call_;
-    std::optional<client::RemoteFs> session_;  // none: the admin API is asked
+    Session* session_ = nullptr;  // null: the admin API is asked
 };
 
 }  // namespace lumeofs::cli

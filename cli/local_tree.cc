@@ -8,6 +8,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -130,8 +131,8 @@ Status write_stream(int fd, const DataSource& source) {
 }
 
 // For a file that must keep its inode. The space is reserved before the first byte changes.
-Status overwrite_from(const StagedFile& staged, off_t size, const std::string& path) {
-    const OpenFile target(open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+Status overwrite_from(const StagedFile& staged, off_t size, const std::string& path, int flags) {
+    const OpenFile target(open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | flags, 0600));
     LFS_TRY(system_status(target.fd));
     if (size > 0 && fallocate(target.fd, FALLOC_FL_KEEP_SIZE, 0, size) != 0 && errno != EOPNOTSUPP)
         return system_error(errno);
@@ -148,9 +149,9 @@ FileTime file_time_of(const timespec& time) {
 
 class LocalTree final : public FileTree {
 public:
-    Result<TreeEntry> find(const std::string& path, bool follow) override {
+    Result<TreeEntry> find(const TreePath& place, bool follow) override {
         struct stat info = {};
-        LFS_TRY(system_status((follow ? stat : lstat)(path.c_str(), &info)));
+        LFS_TRY(system_status((follow ? stat : lstat)(place.path.c_str(), &info)));
         client::Attr attr;
         attr.ino = InodeId{info.st_ino};
         attr.mode = info.st_mode;
@@ -163,7 +164,7 @@ public:
         attr.atime = file_time_of(info.st_atim);
         attr.mtime = file_time_of(info.st_mtim);
         attr.ctime_ns = file_time_of(info.st_ctim).ns();
-        return TreeEntry{path, attr, info.st_dev};
+        return TreeEntry{place.path, attr, info.st_dev};
     }
 
     Result<std::vector<std::string>> list(const TreeEntry& directory) override {
@@ -174,6 +175,7 @@ public:
              it.increment(error))
             names.push_back(it->path().filename());
         if (error) return system_error(error.value());
+        std::ranges::sort(names);
         return names;
     }
 
@@ -211,51 +213,62 @@ public:
         return read_descriptor(file.fd, entry.is_sparse(), sink);
     }
 
-    Status store(const std::string& path,
-                 const client::Attr& like,
-                 const DataSource& source) override {
-        const Result<TreeEntry> old = find(path, false), target = find(path, true);
+    // Where names ignore case, another entry of the source may have taken the name meanwhile.
+    Status store(const TreePath& place, const StoredFile& file) override {
+        const std::string& path = place.path;
+        const bool follows = file.target == StoredFile::Target::unknown;
+        const Result<TreeEntry> old = find(place, false),
+                                target = follows ? find(place, true) : old;
         if (!old && old.code() != Errc::noent) return old.status();
         if (target && !S_ISREG(target->attr.mode)) {
+            if (!follows) return Status(Errc::exist);
             const OpenFile device(open(path.c_str(), O_WRONLY | O_CLOEXEC));
             LFS_TRY(system_status(device.fd));
-            return write_stream(device.fd, source);
+            return write_stream(device.fd, file.source);
         }
         if (target) LFS_TRY(system_status(access(path.c_str(), W_OK)));
         std::error_code ignored;
-        const std::string real = target ? std::filesystem::canonical(path, ignored).string() : path;
+        const std::string real =
+            target && follows ? std::filesystem::canonical(path, ignored).string() : path;
         StagedFile staged;
         Status beside = staged.create_beside(real);
         if (!beside.is_ok() && (!old || !staged.create_beside("/var/tmp/").is_ok())) return beside;
-        LFS_ASSIGN(const off_t size, write_sparse(staged.fd, source));
+        LFS_ASSIGN(const off_t size, write_sparse(staged.fd, file.source));
         if (!old || (beside.is_ok() && prepare_replacement(staged, *old))) {
-            LFS_TRY(system_status(fchmod(staged.fd, like.mode & 0777)));
+            LFS_TRY(system_status(fchmod(staged.fd, file.like.mode & 0777)));
             if (old) LFS_TRY(system_status(fsync(staged.fd)));
             Status published = staged.publish(path);
             if (published.code() != Errc::busy) return published;  // EBUSY: it is a bind mount
         }
-        LFS_TRY(overwrite_from(staged, size, path));
-        ignore(system_status(chmod(path.c_str(), like.mode & 0777)), "another user may own it");
+        LFS_TRY(overwrite_from(staged, size, path, follows ? 0 : O_NOFOLLOW));
+        if (follows) {
+            ignore(system_status(chmod(path.c_str(), file.like.mode & 0777)),
+                   "another user may own it");
+        }
         return ok_status();
     }
 
-    Status make(const std::string& path,
-                const client::Attr& like,
-                const std::string& target) override {
-        if (S_ISDIR(like.mode)) return system_status(mkdir(path.c_str(), like.mode & 07777));
-        if (S_ISLNK(like.mode)) return system_status(symlink(target.c_str(), path.c_str()));
-        return system_status(mknod(path.c_str(), like.mode, like.rdev));
+    Result<TreeEntry> make(const TreePath& place,
+                           const client::Attr& like,
+                           const std::string& target) override {
+        const char* path = place.path.c_str();
+        LFS_TRY(system_status(S_ISDIR(like.mode)   ? mkdir(path, like.mode & 07777)
+                              : S_ISLNK(like.mode) ? symlink(target.c_str(), path)
+                                                   : mknod(path, like.mode, like.rdev)));
+        return find(place, false);
     }
 
-    Status link(const TreeEntry& file, const std::string& path) override {
-        return system_status(::link(file.path.c_str(), path.c_str()));
+    Status link(const TreeEntry& file, const TreePath& place) override {
+        return system_status(::link(file.path.c_str(), place.path.c_str()));
     }
 
-    Status rename(const std::string& from, const std::string& to) override {
-        return system_status(std::rename(from.c_str(), to.c_str()));
+    Status rename(const TreePath& from, const TreePath& to) override {
+        return system_status(std::rename(from.path.c_str(), to.path.c_str()));
     }
 
-    Status remove(const std::string& path) override { return system_status(unlink(path.c_str())); }
+    Status remove(const TreePath& place) override {
+        return system_status(unlink(place.path.c_str()));
+    }
 
     Status change(const TreeEntry& entry, const client::SetAttrs& to) override {
         const char* path = entry.path.c_str();

@@ -7,8 +7,10 @@
 #include "cli/arguments.h"
 #include "cli/encryption.h"
 #include "cli/own_files.h"
+#include "cli/path_arguments.h"
 #include "cli/path_meanings.h"
 #include "cli/secret_input.h"
+#include "cli/sessions.h"
 #include "cli/several_paths.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
@@ -31,6 +33,8 @@ static int run_command(const cli::Arguments& typed) {
         std::fprintf(stderr, "lumeofs: %s\n", escape_controls(ready.text()).c_str());
         return kExitConfig;
     }
+    // Other commands may run until they are killed, and must hold no leases then.
+    if (!cli::opens_session(typed)) cli::close_sessions();
     cli::warn_of_plain_target(arguments, call);
     return typed.command->run(call);
 }
@@ -45,5 +49,7 @@ int main(int argc, char** argv) {
     log.level = LogLevel::off;  // what matters is said once, by the command itself
     log.program = "lumeofs";
     init_log(log);
-    return cli::run_for_each_path(typed, run_command);
+    const int status = cli::run_for_each_path(typed, run_command);
+    cli::close_sessions();
+    return status;
 }

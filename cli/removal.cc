@@ -36,13 +36,12 @@ void warn_of_trash(const Call& call, const Json& job, const std::string& path) {
 }
 
 Status remove_past_trash(client::RemoteFs& fs, const std::string& path) {
-    const HostPath name = without_final_slash(path);
     LFS_ASSIGN(const client::Attr victim, fs.find_link(path));
-    LFS_ASSIGN(const client::Attr parent, fs.find(name.parent_path().string() + "/"));
+    LFS_ASSIGN(const client::Location at, fs.locate(path));
     using Action = client::EntryChange::Action;
     return client::RemoteEntries(fs)
         .change({.action = S_ISDIR(victim.mode) ? Action::rmdir : Action::unlink,
-                 .at = {parent.ino, name.filename().string()},
+                 .at = at,
                  .bypasses_trash = true})
         .status();
 }

@@ -17,8 +17,8 @@
 #include "cli/owners.h"
 #include "cli/process.h"
 #include "cli/removal.h"
-#include "cli/stream_sum.h"
-#include "cli/tree_compare.h"
+#include "cli/sessions.h"
+#include "cli/transfer_report.h"
 #include "common/base/inode_flags.h"
 #include "common/base/text.h"
 
@@ -27,102 +27,7 @@ namespace {
 
 namespace files = std::filesystem;
 
-std::string words_of(const Status& error) {
-    const std::string meaning = errc_text(error.code()), text(error.text());
-    if (error.code() == Errc::canceled && !text.empty()) return std::string(error.text());
-    if (text.empty() || text.ends_with(meaning) || error.code() >= Errc::not_leader)
-        return error.to_string();
-    return meaning + ": " + text;
-}
 using client::RemoteFs;
-
-// Counts what is done, and shows it on a terminal.
-class Report final : public CompareObserver {
-public:
-    explicit Report(const char* verb) : verb_(verb), shown_(isatty(2) == 1), start_(time_now()) {}
-
-    void file_begins(const std::string& name, uint64_t size) override {
-        name_ = printable(name);
-        size_ = size;
-        in_file_ = 0;
-    }
-    void file_done() override { ++files_; }
-    void bytes_done(uint64_t count) {
-        bytes_ += count;
-        in_file_ += count;
-        const Nanos now = time_now();
-        if (!shown_ || now - last_shown_ < 100 * kMillisecond) return;
-        last_shown_ = now;
-        const double share =
-            size_ == 0 ? 1
-                       : std::min(1.0, static_cast<double>(in_file_) / static_cast<double>(size_));
-        const std::string bar(static_cast<size_t>(share * 30), '#');
-        std::fprintf(stderr,
-                     "\r\033[K[%-30s] %3d %% %s/s %s",
-                     bar.c_str(),
-                     static_cast<int>(share * 100),
-                     size_text(speed(now)).c_str(),
-                     name_.c_str());
-    }
-    void copied(uint64_t hole, View data) override {
-        bytes_done(hole + data.size());
-        if (summed_.empty()) return;
-        sum_.add_zeros(hole);
-        sum_.add(data);
-    }
-    void failed(const std::string& path, const Status& why) override {
-        problem(path + ": " + words_of(why));
-    }
-    // The copy is of this one file.
-    void show_checksum_of(const std::string& path) { summed_ = path; }
-    void problem(const std::string& text) override { problems_.push_back(text); }
-
-    uint64_t file_count() const { return files_; }
-
-    // Prints the outcome; the exit status.
-    int finish(bool as_json) {
-        if (shown_) std::fputs("\r\033[K", stderr);
-        if (as_json) {
-            const Json out = {{"action", verb_},
-                              {"files", files_},
-                              {"bytes", bytes_},
-                              {"bytes_per_second", speed(time_now())},
-                              {"problems", std::vector<Json>(problems_.begin(), problems_.end())}};
-            print(out.indented() + "\n");
-        } else {
-            for (const std::string& text : problems_) {
-                std::fprintf(stderr, "lumeofs: %s\n", printable(text).c_str());
-            }
-            if (!summed_.empty() && problems_.empty())
-                print(format("{} {}, checksum {:016x}\n",
-                             printable(summed_),
-                             size_text(bytes_),
-                             sum_.result()));
-            print(format("{}: {}, {}, {}/s, {}\n",
-                         verb_,
-                         count_text(files_, "file"),
-                         size_text(bytes_),
-                         size_text(speed(time_now())),
-                         count_text(problems_.size(), "problem")));
-        }
-        return problems_.empty() ? 0 : 1;
-    }
-
-private:
-    uint64_t speed(Nanos now) const {
-        const double seconds = static_cast<double>(std::max<Nanos>(now - start_, 1)) / 1e9;
-        return static_cast<uint64_t>(static_cast<double>(bytes_) / seconds);
-    }
-
-    const char* verb_;
-    const bool shown_;
-    const Nanos start_;
-    Nanos last_shown_ = 0;
-    std::string name_, summed_;
-    StreamSum sum_;
-    uint64_t size_ = 0, in_file_ = 0, files_ = 0, bytes_ = 0;
-    std::vector<std::string> problems_;
-};
 
 bool is_directory(const client::Attr& attr) { return S_ISDIR(attr.mode); }
 bool is_file(const client::Attr& attr) { return S_ISREG(attr.mode); }
@@ -145,13 +50,14 @@ Status read_remote(RemoteFs& remote, InodeId file, Take take) {
 }
 
 // `work` gets the file system and the path in it that was given.
-int with_remote(Call& call, const std::function<Result<int>(RemoteFs&, const std::string&)>& work) {
-    RemoteFs fs(call.key());
-    if (const Status up = open_session(call, fs); !up.is_ok())
+int with_remote(Call& call, const std::function<Result<int>(Session&, const std::string&)>& work) {
+    const Result<Session*> session = session_of(call);
+    if (const Status up = session.status(); !up.is_ok())
         return call.complain(up.code() == Errc::acces || up.code() == Errc::not_found
                                  ? api_error(up)
                                  : api_error(503, "no_leader", up.text()));
-    const Result<int> result = work(fs, call["remote"].is_null() ? "/" : call["remote"].text());
+    const Result<int> result =
+        work(**session, call["remote"].is_null() ? "/" : call["remote"].text());
     return result ? *result : call.complain(api_error(500, "failed", words_of(result.status())));
 }
 
@@ -190,8 +96,9 @@ std::string removal_obstacle(Call& call, RemoteFs& fs, const std::string& path, 
     if (code == Errc::notempty)
         return (victim->flags & InodeFlags::kSnapshots) != 0 ? snapshots_in_the_way(call, path)
                                                              : "";
-    const size_t slash = path.rfind('/', path.find_last_not_of('/'));
-    const auto parent = fs.find(slash == std::string::npos ? "/" : path.substr(0, slash + 1));
+    const auto at = fs.locate(path);
+    if (!at) return "";
+    const auto parent = fs.find({at->parent, ""});
     if (!parent) return "";
     for (const auto& [flags, subject] :
          {std::pair(victim->flags, "it"), std::pair(parent->flags, "its directory")}) {
@@ -242,28 +149,17 @@ Result<RemoteFs::Cloned> clone_directory(RemoteFs& fs,
 
 }  // namespace
 
-Status open_session(Call& call, RemoteFs& fs) {
-    client::ClientOptions options;
-    options.metads = call.admin().metads();
-    options.mount_path = wire::kCommandClient;
-    options.volume = call["volume"].text();
-    if (!call["local"].is_null()) options.clone_min = 1;  // an upload replaces data in one step
-    // Only a caller whose rights need no check is answered from memory: the clone of a tree.
-    options.deferred = [] { return client::Deferred{true, true}; };
-    return fs.connect(options);
-}
-
 // As cp: what goes onto an existing directory goes into it.
 int upload(Call& call) {
     return with_remote(call, [&call](RemoteFs& fs, const std::string& remote) {
         const std::string local = call["local"].text();
         const ClusterWatch watch(call);
-        Report report("upload");
+        const auto host = local_tree();
+        TransferReport report("upload");
         auto there = fs.find(remote);
         const bool into = there && is_directory(*there);
         const std::string target = into ? below(remote, last_part(local)) : remote;
-        const auto host = local_tree();
-        const Result<TreeEntry> source = host->find(local, true);
+        const Result<TreeEntry> source = host->find({local}, true);
         if (source && fs.find_link(target)) {
             if (const ApiAnswer synced = sync_host_mounts(call, fs.volume_group()); !synced.is_ok())
                 return call.complain(synced);
@@ -272,6 +168,7 @@ int upload(Call& call) {
             report.failed(remote, there ? Status(Errc::notdir) : there.status());
         } else if (source) {
             if (is_file(source->attr)) report.show_checksum_of(target);
+            report.measure(*host, local);
             copy_tree(*host, *source, *cluster_tree(fs), target, report);
         } else {
             report.failed(local, source.status());
@@ -288,23 +185,27 @@ int download(Call& call) {
     return with_remote(call, [&call](RemoteFs& fs, const std::string& remote) -> Result<int> {
         const std::string local = call["local"].is_null() ? "." : call["local"].text();
         LFS_ASSIGN(const client::Attr there, fs.find(remote));
-        Report report("download");
+        const auto cluster = cluster_tree(fs);
+        TransferReport report("download");
+        report.measure(*cluster, remote);
         std::error_code error;
         const bool into = files::is_directory(local, error);
         const std::string target = into ? below(local, name_of_copy(call)) : local;
-        copy_tree(*cluster_tree(fs), {remote, there}, *local_tree(), target, report);
+        copy_tree(*cluster, {remote, there}, *local_tree(), target, report);
         return report.finish(call.as_json());
     });
 }
 
 int compare(Call& call) {
     return with_remote(call, [&call](RemoteFs& fs, const std::string& remote) {
-        Report report("verify");
         const std::string local = call["file"].text();
+        const auto host = local_tree();
+        TransferReport report("verify");
+        report.measure(*host, local);
         const CompareOptions options{
             .contents_only = call["contents"].flag(),
             .skips_top_attributes = last_part(local) == "." || name_of_copy(call) == "."};
-        compare_trees(*local_tree(), local, *cluster_tree(fs), remote, options, report);
+        compare_trees(*host, local, *cluster_tree(fs), remote, options, report);
         return report.finish(call.as_json());
     });
 }
@@ -407,14 +308,17 @@ int change_owner(Call& call) {
 }
 
 int remove_file(Call& call) {
-    return with_remote(call, [&call](RemoteFs& fs, const std::string& remote) -> Result<int> {
+    return with_remote(call, [&call](Session& fs, const std::string& remote) -> Result<int> {
         if (remote.ends_with('/')) {
             const Result<client::Attr> named = fs.find(remote);
             if (!named) return named.status();
             if (!is_directory(*named)) return Status(Errc::notdir).with_context(remote);
         }
-        if (const ApiAnswer synced = sync_host_mounts(call, fs.volume_group()); !synced.is_ok())
-            return call.complain(synced);
+        if (!fs.has_synced_mounts) {
+            if (const ApiAnswer synced = sync_host_mounts(call, fs.volume_group()); !synced.is_ok())
+                return call.complain(synced);
+            fs.has_synced_mounts = true;
+        }
         if (call["recursive"].flag()) {
             const Result<client::Attr> top = fs.find_link(remote);
             if (top && is_directory(*top))

@@ -7,13 +7,8 @@
 #pragma once
 
 #include "cli/call.h"
-#include "client/remote/remote_fs.h"
-#include "common/wire/command_session.h"
 
 namespace lumeofs::cli {
-
-// Errc::unavailable if no leader can be asked.
-Status open_session(Call& call, client::RemoteFs& fs);
 
 int upload(Call& call);
 int download(Call& call);

@@ -22,10 +22,11 @@ public:
                    CompareObserver& observer)
         : originals_(originals), copies_(copies), options_(options), observer_(observer) {}
 
-    void compare(const std::string& original_path, const std::string& copy_path, bool is_top) {
-        Result<TreeEntry> original = originals_.find(original_path, is_top);
+    void compare(const TreePath& original_place, const TreePath& copy_place, bool is_top) {
+        const std::string &original_path = original_place.path, &copy_path = copy_place.path;
+        Result<TreeEntry> original = originals_.find(original_place, is_top);
         if (!original) return observer_.failed(original_path, original.status());
-        const Result<TreeEntry> copy = copies_.find(copy_path, is_top);
+        const Result<TreeEntry> copy = copies_.find(copy_place, is_top);
         if (!copy) return observer_.failed(copy_path, copy.status());
         if ((original->attr.mode & S_IFMT) != (copy->attr.mode & S_IFMT)) {
             return observer_.problem(
@@ -68,7 +69,7 @@ private:
         std::set<std::string> names(here->begin(), here->end());
         names.insert(there->begin(), there->end());
         for (const std::string& name : names)
-            compare(below(original.path, name), below(copy.path, name), false);
+            compare(place_in(original, name), place_in(copy, name), false);
     }
 
     // The size and the checksum.
@@ -90,7 +91,6 @@ private:
     Status compare_contents(Pair& pair) {
         const uint32_t mode = pair.original.attr.mode;
         if (S_ISREG(mode)) {
-            observer_.file_begins(pair.copy.path, pair.copy.attr.size);
             LFS_ASSIGN(const auto wanted, of_original(pair, read(originals_, pair.original)));
             LFS_ASSIGN(const auto found, read(copies_, pair.copy));
             observer_.file_done();
@@ -168,7 +168,7 @@ void compare_trees(FileTree& originals,
                    const std::string& copy,
                    const CompareOptions& options,
                    CompareObserver& observer) {
-    TreeComparison(originals, copies, options, observer).compare(original, copy, true);
+    TreeComparison(originals, copies, options, observer).compare({original}, {copy}, true);
 }
 
 }  // namespace lumeofs::cli

@@ -3,7 +3,9 @@
 //
 // A tree keeps what `cp -a` keeps, and no symbolic link inside it is followed on either side.
 // A single file keeps its times, but not its owner. A file that fails does not stop the others.
-// Blocking; single-thread: main.
+//
+// The calling thread walks the tree, and workers copy its small entries. A directory gets its
+// attributes after all entries below it. Blocking; the observer is called from several threads.
 #pragma once
 
 #include "cli/file_tree.h"
@@ -13,7 +15,6 @@ namespace lumeofs::cli {
 class CopyObserver {
 public:
     virtual ~CopyObserver() = default;
-    virtual void file_begins(const std::string& path, uint64_t size) = 0;
     // A hole of this size, followed by data. Either may be empty.
     virtual void copied(uint64_t hole, View data) = 0;
     virtual void file_done() = 0;

@@ -10,7 +10,6 @@
 
 #include "client/remote/entries.h"
 #include "common/base/words.h"
-#include "common/env/daemon.h"
 #include "http/access.h"
 #include "http/conditions.h"
 
@@ -144,27 +143,23 @@ Result<Reply> get(const Files::Use& use,
 using CheckTarget =
     std::function<Status(const Result<client::Attr>& file, const Result<client::Attr>& entry)>;
 
-// Applies `change` to exactly the state of `path` that `check` has accepted.
+// Applies `change` to exactly the state of its entry that `check` has accepted.
 Result<client::Attr> change_if(client::RemoteFs& fs,
-                               std::string path,
+                               const std::string& path,
                                client::EntryChange change,
                                const CheckTarget& check) {
     constexpr int kAttemptsMax = 20;
     using Action = client::EntryChange::Action;
-    while (path.size() > 1 && path.back() == '/') path.pop_back();
-    const size_t slash = path.rfind('/');
+    const bool removes = change.action == Action::unlink;
     for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
-        LFS_ASSIGN(const client::Attr above, fs.find(path.substr(0, slash)));
-        const Result<client::Attr> entry = fs.find_link(path);
+        const Result<client::Attr> entry = fs.find_link(change.at);
         const bool is_link = entry && S_ISLNK(entry->mode);
-        const Result<client::Attr> file = is_link ? fs.find(path) : entry;
+        const Result<client::Attr> file = is_link ? fs.find(change.at) : entry;
         LFS_TRY(check(file, entry));
-        change.at = {above.ino, path.substr(slash + 1)};
         change.expected = entry ? client::InodeVersion::of(*entry) : client::InodeVersion();
         change.guard.reset();
         if (is_link && file) change.guard = client::InodeVersion::of(*file);
-        if (change.action != Action::rename)
-            change.action = entry && S_ISDIR(entry->mode) ? Action::rmdir : Action::unlink;
+        if (removes) change.action = entry && S_ISDIR(entry->mode) ? Action::rmdir : Action::unlink;
         Result<client::Attr> changed = client::RemoteEntries(fs).change(change);
         if (changed.code() != Errc::again) return changed;
     }
@@ -181,10 +176,11 @@ Result<Reply> remove_if(client::RemoteFs& fs,
         const Conditions::Verdict verdict = conditions.evaluate(validators_of(found), false);
         return verdict == Conditions::Verdict::proceed ? ok_status() : Status(Errc::canceled);
     };
+    LFS_ASSIGN(const client::Location at, fs.locate(path));
     const Status removed =
         conditions.is_empty()
-            ? fs.remove(path)
-            : change_if(fs, path, {client::EntryChange::Action::unlink}, check).status();
+            ? fs.remove(at)
+            : change_if(fs, path, {client::EntryChange::Action::unlink, at}, check).status();
     if (removed.code() == Errc::canceled) return failed_condition(path);
     LFS_TRY(removed);
     return Reply(204, "text/plain", "");
@@ -208,14 +204,13 @@ public:
           volume_(std::move(volume)),
           path_(std::move(path)),
           conditions_(header),
-          announced_(parse_number(header("Content-Length")).value_or(0)) {}
+          announced_(parse_number(header("Content-Length"))) {}
     ~Upload() override {
-        if (handle_ != 0) use_.fs->close(handle_);
-        if (!hidden_.empty()) ignore(use_.fs->remove(hidden_), "its name says what it is");
+        if (file_) use_.fs->close(file_->handle);
     }
 
     std::optional<Reply> begin() override {
-        status_ = create();
+        status_ = prepare();
         return status_.is_ok() ? std::nullopt : std::optional<Reply>(refusal());
     }
     void take(View body) override {
@@ -249,58 +244,59 @@ private:
     }
     // Refuses a large body before it is sent. The capacity is 0 while too few chunkds are known.
     Status check_room(InodeId directory) const {
-        if (announced_ <= kChunkSize) return ok_status();
+        if (announced_.value_or(0) <= kChunkSize) return ok_status();
         // The directory's room may be that of a soft quota, so the cluster's counts too.
         for (const InodeId place : {directory, InodeId{}}) {
             const Result<client::StatFs> room = use_.fs->statfs(place);
             if (!room || room->total_bytes == 0 ||
-                announced_ <= room->free_bytes + room->trash_bytes)
+                *announced_ <= room->free_bytes + room->trash_bytes)
                 return ok_status();
         }
         return Status(Errc::nospc);
     }
-    Status create() {
+    Status prepare() {
         LFS_ASSIGN(use_, files_.use(volume_));
-        const auto old = use_.fs->find(path_);
-        if (path_.ends_with('/') || (old && S_ISDIR(old->mode))) return Status(Errc::isdir);
+        if (path_.empty() || path_.ends_with('/')) return Status(Errc::isdir);
+        const Result<client::Location> at = use_.fs->locate(path_);
+        const auto old = at ? use_.fs->find(*at) : Result<client::Attr>(at.status());
+        if (old && S_ISDIR(old->mode)) return Status(Errc::isdir);
         LFS_TRY(check_conditions(old));
-        const std::string directory = path_.substr(0, path_.rfind('/'));
-        LFS_ASSIGN(const client::Attr above, use_.fs->find(directory));
-        // The hidden file could be neither renamed nor removed.
-        if ((above.flags & InodeFlags::kProtected) != 0) return Status(Errc::perm);
-        LFS_TRY(check_room(above.ino));
-        const std::string hidden =
-            fmt::format("{}/.lumeofs-upload-{:016x}", directory, system_random());
+        LFS_ASSIGN(change_.at, at);
+        LFS_TRY(check_room(at->parent));
         // The mode of a file with an ACL has the mask where its group's rights would be.
         const uint32_t kept = old && (old->flags & InodeFlags::kAcl) != 0 ? 0700 : 0777;
-        LFS_ASSIGN(handle_, use_.fs->create(hidden, old ? old->mode & kept : 0644));
-        hidden_ = hidden;
-        directory_ = above.ino;
+        change_.mode = S_IFREG | (old ? old->mode & kept : 0644);
+        if (announced_ && *announced_ <= kInlineMax) return ok_status();
+        return create_unnamed();
+    }
+    Status create_unnamed() {
+        LFS_ASSIGN(file_,
+                   client::RemoteEntries(*use_.fs).create_unnamed(change_.at.parent, change_.mode));
+        change_.action = client::EntryChange::Action::link;
+        change_.source = file_->attr.ino;
         return ok_status();
     }
     Status write_piece() {
+        if (!file_) LFS_TRY(create_unnamed());  // a chunked body ignores Content-Length
         const Buffer piece = std::exchange(piece_, {}).slice(0, std::exchange(filled_, 0));
         written_ += piece.size();
-        return use_.fs->write(handle_, written_ - piece.size(), piece);
+        return use_.fs->write(file_->handle, written_ - piece.size(), piece);
     }
+    // The reply has the validators of this very upload, whatever other clients do afterwards.
     Status put_in_place() {
-        if (filled_ > 0) LFS_TRY(write_piece());
-        LFS_TRY(use_.fs->close_written(std::exchange(handle_, 0)));
-        LFS_ASSIGN(const client::Attr stored, rename_conditionally());
-        hidden_.clear();
+        if (filled_ > (file_ ? 0 : kInlineMax)) LFS_TRY(write_piece());
+        if (file_) LFS_TRY(client::RemoteEntries(*use_.fs).finish_writing(file_->handle));
+        change_.data = piece_.view().first(filled_);
+        LFS_ASSIGN(const client::Attr stored, publish());
         stored_ = validators_of(stored);
         return ok_status();
     }
-    // The reply has the validators of this very upload, whatever other clients do afterwards.
-    Result<client::Attr> rename_conditionally() {
-        client::EntryChange change{client::EntryChange::Action::rename};
-        change.from = {directory_, hidden_.substr(hidden_.rfind('/') + 1)};
+    Result<client::Attr> publish() {
         if (conditions_.is_empty()) {
-            LFS_TRY(check_conditions(use_.fs->find(path_)));
-            change.at = {directory_, path_.substr(path_.rfind('/') + 1)};
-            return client::RemoteEntries(*use_.fs).change(change);
+            LFS_TRY(check_conditions(use_.fs->find(change_.at)));
+            return client::RemoteEntries(*use_.fs).change(change_);
         }
-        return change_if(*use_.fs, path_, change, [this](const auto& file, const auto& entry) {
+        return change_if(*use_.fs, path_, change_, [this](const auto& file, const auto& entry) {
             return check_conditions(conditions_.forbids_replacing() ? entry : file);
         });
     }
@@ -309,12 +305,11 @@ private:
     const std::string volume_;
     const std::string path_;
     const Conditions conditions_;
-    const uint64_t announced_;
+    const std::optional<uint64_t> announced_;
     Validators stored_;
     Files::Use use_;
-    std::string hidden_;
-    InodeId directory_;  // of hidden_
-    client::HandleId handle_ = 0;
+    client::EntryChange change_;
+    std::optional<client::Opened> file_;  // none: the body travels with the change
     bool existed_ = false;
     Buffer piece_;
     size_t filled_ = 0;

@@ -3,7 +3,8 @@
 // the daemon's user. Memory is bounded: eight transfers, a piece each, and one client for all,
 // which lives only while somebody uses it.
 //
-// An upload is written under a hidden name, synced and renamed: it is there whole, or not at all.
+// An upload is written to an unnamed file, synced and linked: it is there whole, or not at all.
+// A small one takes a single commit.
 // thread-safe.
 #pragma once
 

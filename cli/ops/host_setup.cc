@@ -9,6 +9,7 @@
 //   - Two voters bear no more failures than one, so the second metad learns until a third comes.
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 
 #include "cli/dev_layout.h"

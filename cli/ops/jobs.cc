@@ -2,7 +2,7 @@
 // `lumeofs job list | cancel`. With a client key, they cover the user's own jobs.
 #include "cli/job_progress.h"
 #include "cli/ops/ops.h"
-#include "cli/transfer.h"
+#include "cli/sessions.h"
 
 namespace lumeofs::cli {
 namespace {
@@ -12,9 +12,9 @@ ApiAnswer ask_about_jobs(Call& call,
                          const std::function<Result<Json>(client::RemoteFs&)>& as_client) {
     ApiAnswer answer = call.ask(route);
     if (answer.status != 403) return answer;
-    client::RemoteFs fs(call.key());
-    if (!open_session(call, fs).is_ok()) return answer;
-    const Result<Json> own = as_client(fs);
+    const Result<Session*> session = session_of(call);
+    if (!session) return answer;
+    const Result<Json> own = as_client(**session);
     return own ? ApiAnswer{200, *own} : api_error(own.status());
 }
 

@@ -36,12 +36,10 @@ public:
 
 private:
     Result<Attr> find_in_snapshot(const std::string& source, const Attr& file) {
-        LFS_ASSIGN(const std::string path, follow_links(fs_, source));
-        std::string parent, name;
-        split(path, &parent, &name);
-        LFS_ASSIGN(const Attr above, fs_.find(parent));
+        LFS_ASSIGN(const Location at, follow_links(fs_, source));
+        LFS_ASSIGN(const Attr above, fs_.find({at.parent, ""}));
         LFS_ASSIGN(snapshot_, in_.take_snapshot(above));
-        LFS_ASSIGN(const Attr found, in_.call<Result<Attr>>(&Vfs::lookup, snapshot_.top.ino, name));
+        LFS_ASSIGN(const Attr found, fs_.find_link({snapshot_.top.ino, at.name}));
         // A snapshot shows other inode numbers, so the time of creation identifies the file.
         if (!S_ISREG(found.mode) || found.btime_ns != file.btime_ns)
             return Status(Errc::stale, "another file has taken its name");
@@ -99,10 +97,8 @@ private:
 };
 
 Result<RemoteFs::Cloned> RemoteFs::clone(const std::string& source, const std::string& path) {
-    std::string parent, name;
-    split(path, &parent, &name);
-    LFS_ASSIGN(const Attr above, find(parent));
-    Result<Cloned> cloned = FileClone(*this, above.ino, name).run(source);
+    LFS_ASSIGN(const Location at, locate(path));
+    Result<Cloned> cloned = FileClone(*this, at.parent, at.name).run(source);
     if (!cloned) return cloned.status().with_context(path);
     return cloned;
 }

@@ -38,6 +38,11 @@ struct RemoteFs::Inside {
         return await<uint64_t>(loop, [this](auto done) { done(vfs->status().bytes_shared); });
     }
 
+    // The client answers from its caches only for a caller whose rights need no check. These give
+    // such a caller if leased attributes show that the leader would agree. On the loop.
+    Caller caller_to_search(InodeId directory) const;
+    Caller caller_to_change(InodeId ino, const SetAttrs& changes) const;
+
     template <typename Op>
     Result<uint64_t> order_job(Op op);  // leader_jobs.cc
 
@@ -50,23 +55,15 @@ struct RemoteFs::Inside {
     Status remove_snapshot(const CloneSnapshot& snapshot);
 };
 
-inline void split(const std::string& path, std::string* parent, std::string* name) {
-    std::string whole = path;
-    while (whole.size() > 1 && whole.back() == '/') whole.pop_back();
-    const size_t slash = whole.rfind('/');
-    *parent = slash == std::string::npos ? "" : whole.substr(0, slash);
-    *name = slash == std::string::npos ? whole : whole.substr(slash + 1);
-}
-
-// A path to the same file whose last component is not a symbolic link.
-inline Result<std::string> follow_links(RemoteFs& fs, std::string path) {
+// A name of the same file that is not a symbolic link.
+inline Result<Location> follow_links(RemoteFs& fs, Path path) {
     constexpr int kLinksMax = 40;
     for (int i = 0; i < kLinksMax; ++i) {
-        LFS_ASSIGN(const Attr entry, fs.find_link(path));
-        if (!S_ISLNK(entry.mode)) return path;
-        LFS_ASSIGN(const std::string target, fs.read_link(entry.ino));
-        path.resize(target.starts_with('/') ? 0 : path.rfind('/') + 1);
-        path += target;
+        LFS_ASSIGN(Location at, fs.locate(path));
+        LFS_ASSIGN(const Attr entry, fs.find_link(at));
+        if (!S_ISLNK(entry.mode)) return at;
+        LFS_ASSIGN(path.text, fs.read_link(entry.ino));
+        path.from = path.text.starts_with('/') ? InodeId{} : at.parent;
     }
     return Status(Errc::loop);
 }

@@ -15,9 +15,7 @@ wire::StartTreeJobT job_request(wire::TreeJobKind kind, InodeId top, const std::
     return op;
 }
 
-Status check_live(const Attr& attr) {
-    return ViewNumbers::is_view(attr.ino) ? Status(Errc::rofs) : Status();
-}
+Status check_live(InodeId ino) { return ViewNumbers::is_view(ino) ? Status(Errc::rofs) : Status(); }
 
 }  // namespace
 
@@ -32,23 +30,21 @@ Result<uint64_t> RemoteFs::Inside::order_job(Op op) {
 }
 
 Result<uint64_t> RemoteFs::start_removal(const std::string& directory, bool bypasses_trash) {
-    std::string parent, name;
-    split(directory, &parent, &name);
-    if (name.empty() || name == "." || name == "..")
+    LFS_ASSIGN(const Location at, locate(directory));
+    if (at.name.empty() || at.name == "." || at.name == "..")
         return Status(Errc::inval, "the root directory, . and .. cannot be removed");
-    LFS_ASSIGN(const Attr above, find(parent));
-    LFS_ASSIGN(const Attr top, inside_->call<Result<Attr>>(&Vfs::lookup, above.ino, name));
-    LFS_TRY(check_live(top));
+    LFS_ASSIGN(const Attr top, find_link(at));
+    LFS_TRY(check_live(top.ino));
     wire::StartTreeJobT op = job_request(wire::TreeJobKind::remove, top.ino, directory);
-    op.parent = above.ino.value;
-    op.name = name;
+    op.parent = at.parent.value;
+    op.name = at.name;
     op.bypasses_trash = bypasses_trash;
     return inside_->order_job(std::move(op));
 }
 
 Result<uint64_t> RemoteFs::start_chown(const std::string& directory, const SetAttrs& owner) {
     LFS_ASSIGN(const Attr top, find_link(directory));
-    LFS_TRY(check_live(top));
+    LFS_TRY(check_live(top.ino));
     wire::StartTreeJobT op = job_request(wire::TreeJobKind::chown, top.ino, directory);
     op.owner = std::make_unique<wire::SetAttrT>();
     if (owner.uid) op.owner->valid |= static_cast<uint32_t>(wire::SetAttrBits::uid);
@@ -70,11 +66,10 @@ Result<uint64_t> RemoteFs::start_clone(const std::string& directory, const std::
         op.top = seen.ino.value;
         op.snapshot = seen.view;
     }
-    std::string parent;
-    split(path, &parent, &op.name);
-    LFS_ASSIGN(const Attr above, find(parent));
-    LFS_TRY(check_live(above));
-    op.parent = above.ino.value;
+    LFS_ASSIGN(const Location at, locate(path));
+    LFS_TRY(check_live(at.parent));
+    op.parent = at.parent.value;
+    op.name = at.name;
     return in.order_job(std::move(op));
 }
 

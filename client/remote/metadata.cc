@@ -20,50 +20,39 @@ Result<std::string> RemoteFs::path_of(InodeId directory) {
                                       [&](auto done) { in.vfs->path_of(directory, done); });
 }
 
-Result<Attr> RemoteFs::find_link(const std::string& path) {
-    if (path.empty() || path.ends_with('/')) return find(path);
-    std::string parent, name;
-    split(path, &parent, &name);
-    LFS_ASSIGN(const Attr above, find(parent));
-    return inside_->call<Result<Attr>>(&Vfs::lookup, above.ino, name);
-}
-
 Result<std::string> RemoteFs::read_link(InodeId link) {
     return inside_->call<Result<std::string>>(&Vfs::readlink, link);
 }
 
-Result<Attr> RemoteFs::make_node(const std::string& path,
+Result<Attr> RemoteFs::make_node(const Path& path,
                                  uint32_t mode,
                                  uint32_t device,
                                  const std::string& target) {
-    std::string parent, name;
-    split(path, &parent, &name);
-    LFS_ASSIGN(const Attr above, find(parent));
+    LFS_ASSIGN(const Location at, locate(path));
     Inside& in = *inside_;
-    if (S_ISDIR(mode)) return in.call<Result<Attr>>(&Vfs::mkdir, above.ino, name, mode & 07777);
-    if (S_ISLNK(mode)) return in.call<Result<Attr>>(&Vfs::symlink, above.ino, name, target);
+    if (S_ISDIR(mode)) return in.call<Result<Attr>>(&Vfs::mkdir, at.parent, at.name, mode & 07777);
+    if (S_ISLNK(mode)) return in.call<Result<Attr>>(&Vfs::symlink, at.parent, at.name, target);
     if ((S_ISCHR(mode) || S_ISBLK(mode)) && in.caller.uid != 0) return Errc::perm;
-    return in.call<Result<Attr>>(&Vfs::mknod, above.ino, name, mode, device);
+    return in.call<Result<Attr>>(&Vfs::mknod, at.parent, at.name, mode, device);
 }
 
-Status RemoteFs::remove_directory(const std::string& path) {
-    std::string parent, name;
-    split(path, &parent, &name);
-    LFS_ASSIGN(const Attr above, find(parent));
+Status RemoteFs::remove_directory(const Path& path) {
+    LFS_ASSIGN(const Location at, locate(path));
     // Vfs relies on the kernel's lookup to report a missing snapshot.
-    LFS_TRY(inside_->call<Result<Attr>>(&Vfs::lookup, above.ino, name));
-    return inside_->call<Status>(&Vfs::rmdir, above.ino, name);
+    LFS_TRY(inside_->call<Result<Attr>>(&Vfs::lookup, at.parent, at.name));
+    return inside_->call<Status>(&Vfs::rmdir, at.parent, at.name);
 }
 
-Status RemoteFs::link(InodeId file, const std::string& path) {
-    std::string parent, name;
-    split(path, &parent, &name);
-    LFS_ASSIGN(const Attr above, find(parent));
-    return inside_->call<Result<Attr>>(&Vfs::link, file, above.ino, name).status();
+Status RemoteFs::link(InodeId file, const Path& path) {
+    LFS_ASSIGN(const Location at, locate(path));
+    return inside_->call<Result<Attr>>(&Vfs::link, file, at.parent, at.name).status();
 }
 
 Result<Attr> RemoteFs::set_attributes(InodeId ino, const SetAttrs& changes) {
-    return inside_->call<Result<Attr>>(&Vfs::setattr, ino, HandleId{}, changes);
+    Inside& in = *inside_;
+    return await<Result<Attr>>(in.loop, [&](auto done) {
+        in.vfs->setattr(in.caller_to_change(ino, changes), ino, {}, changes, done);
+    });
 }
 
 Result<Bytes> RemoteFs::list_xattrs(InodeId ino) {

@@ -6,6 +6,7 @@
 #include <cstdio>
 
 #include <algorithm>
+#include "client/mount.h"
 #include "client/remote/inside.h"
 #include "common/admin/admin_client.h"
 
@@ -74,24 +75,72 @@ Status RemoteFs::connect(ClientOptions options) {
     });
 }
 
-Result<Attr> RemoteFs::find(const std::string& path) {
+Caller RemoteFs::Inside::caller_to_search(InodeId directory) const {
+    Caller who = caller;
+    const std::optional<Attr> attr = vfs->parts().attributes.known({}, directory);
+    if (!attr || who.is_squashed) return who;
+    const bool is_open_to_all = (attr->flags & InodeFlags::kAcl) == 0 && (attr->mode & 011) == 011;
+    if (who.uid == 0 || (who.uid == attr->uid ? (attr->mode & 0100) != 0 : is_open_to_all))
+        who.check = false;
+    return who;
+}
+
+// Only of an unnamed file, whose commit is still to come and reports any error.
+Caller RemoteFs::Inside::caller_to_change(InodeId ino, const SetAttrs& changes) const {
+    Caller who = caller;
+    const std::optional<Attr> attr = vfs->parts().attributes.known({}, ino);
+    if (!attr || attr->nlink != 0 || who.is_squashed) return who;
+    const bool is_root = who.uid == 0 && !(vfs->exported() && vfs->exported()->ids);
+    const bool is_plain = !changes.uid && !changes.gid && !changes.flags && !changes.size &&
+                          (changes.mode.value_or(0) & S_ISGID) == 0;
+    if (is_root || (attr->uid == who.uid && is_plain)) who.check = false;
+    return who;
+}
+
+Result<Attr> RemoteFs::find(const Path& path) {
     Inside& in = *inside_;
     auto found = await<Result<Attr>>(in.loop, [&](auto done) {
-        in.vfs->resolve_path(in.caller, in.vfs->root(), path, true, done);
+        InodeId directory = path.from ? path.from : in.vfs->root();
+        std::string_view rest = path.text;
+        // The leader is asked from the first name that is not cached.
+        for (size_t at = 0; (at = rest.find_first_not_of('/')) != rest.npos;) {
+            const std::string name(rest.substr(at, rest.find('/', at) - at));
+            const std::optional<Attr> child =
+                in.vfs->parts().names.known(in.caller_to_search(directory), directory, name);
+            if (!child || !S_ISDIR(child->mode)) break;
+            rest.remove_prefix(at + name.size());
+            if (rest.empty()) return done(*child);
+            directory = child->ino;
+        }
+        in.vfs->resolve_path(in.caller, directory, std::string(rest), true, done);
     });
-    if (!found) return found.status().with_context(path);
+    if (!found) return found.status().with_context(path.text);
     return found;
+}
+
+Result<Location> RemoteFs::locate(const Path& path) {
+    const std::string whole = path.text.substr(0, path.text.find_last_not_of('/') + 1);
+    const size_t slash = whole.rfind('/');
+    Location at{path.from ? path.from : inside_->vfs->root(), whole.substr(slash + 1)};
+    if (slash == whole.npos || slash == 0) return at;
+    LFS_ASSIGN(const Attr above, find({path.from, whole.substr(0, slash)}));
+    at.parent = above.ino;
+    return at;
+}
+
+Result<Attr> RemoteFs::find_link(const Path& path) {
+    if (path.text.empty() || path.text.ends_with('/')) return find(path);
+    LFS_ASSIGN(const Location at, locate(path));
+    Inside& in = *inside_;
+    return await<Result<Attr>>(in.loop, [&](auto done) {
+        in.vfs->lookup(in.caller_to_search(at.parent), at.parent, at.name, done);
+    });
 }
 
 Result<Attr> RemoteFs::make_directory(const std::string& path, uint32_t mode) {
     auto there = find(path);
     if (there || there.code() != Errc::noent) return there;
-    std::string parent, name;
-    split(path, &parent, &name);
-    LFS_ASSIGN(const Attr above, find(parent));
-    Inside& in = *inside_;
-    return await<Result<Attr>>(
-        in.loop, [&](auto done) { in.vfs->mkdir(in.caller, above.ino, name, mode, done); });
+    return make_node(path, S_IFDIR | mode, 0, "");
 }
 
 Result<DirPage> RemoteFs::list_page(InodeId directory, uint64_t cookie) {
@@ -117,22 +166,12 @@ Result<std::vector<DirEntry>> RemoteFs::list(InodeId directory) {
     }
 }
 
-Status RemoteFs::rename(const std::string& from, const std::string& to, bool may_replace) {
-    std::string parent, name, new_parent, new_name;
-    split(from, &parent, &name);
-    split(to, &new_parent, &new_name);
-    LFS_ASSIGN(const Attr above, find(parent));
-    LFS_ASSIGN(const Attr new_above, find(new_parent));
-    Inside& in = *inside_;
-    return await<Status>(in.loop, [&](auto done) {
-        in.vfs->rename(in.caller,
-                       above.ino,
-                       name,
-                       new_above.ino,
-                       new_name,
-                       may_replace ? 0 : RENAME_NOREPLACE,
-                       done);
-    });
+Status RemoteFs::rename(const Path& from, const Path& to, bool may_replace) {
+    LFS_ASSIGN(const Location source, locate(from));
+    LFS_ASSIGN(const Location target, locate(to));
+    const uint32_t flags = may_replace ? 0 : RENAME_NOREPLACE;
+    return inside_->call<Status>(
+        &Vfs::rename, source.parent, source.name, target.parent, target.name, flags);
 }
 
 Status RemoteFs::claim_empty_root() {
@@ -148,34 +187,15 @@ Status RemoteFs::claim_empty_root() {
         in.loop, [&](auto done) { in.vfs->setattr(Caller{}, root.ino, {}, owner, done); }));
 }
 
-Status RemoteFs::remove(const std::string& path) {
-    std::string parent, name;
-    split(path, &parent, &name);
-    LFS_ASSIGN(const Attr above, find(parent));
-    Inside& in = *inside_;
-    const Status status = await<Status>(
-        in.loop, [&](auto done) { in.vfs->unlink(in.caller, above.ino, name, done); });
+Status RemoteFs::remove(const Path& path) {
+    LFS_ASSIGN(const Location at, locate(path));
+    Status status = inside_->call<Status>(&Vfs::unlink, at.parent, at.name);
     if (status.code() != Errc::isdir) return status;
-    return await<Status>(in.loop,
-                         [&](auto done) { in.vfs->rmdir(in.caller, above.ino, name, done); });
-}
-
-Result<HandleId> RemoteFs::create(const std::string& path, uint32_t mode) {
-    std::string parent, name;
-    split(path, &parent, &name);
-    LFS_ASSIGN(const Attr above, find(parent));
-    Inside& in = *inside_;
-    auto opened = await<Result<Opened>>(in.loop, [&](auto done) {
-        in.vfs->create(in.caller, above.ino, name, mode, 1 | OpenMode::kTruncate, done);
-    });
-    if (!opened) return opened.status().with_context(path);
-    return opened->handle;
+    return inside_->call<Status>(&Vfs::rmdir, at.parent, at.name);
 }
 
 Result<Opened> RemoteFs::open(InodeId file) {
-    Inside& in = *inside_;
-    return await<Result<Opened>>(in.loop,
-                                 [&](auto done) { in.vfs->open(in.caller, file, 0, done); });
+    return inside_->call<Result<Opened>>(&Vfs::open, file, 0U);
 }
 
 Status RemoteFs::write(HandleId handle, uint64_t offset, Buffer data) {
@@ -186,17 +206,7 @@ Status RemoteFs::write(HandleId handle, uint64_t offset, Buffer data) {
 }
 
 Result<ReadData> RemoteFs::read(HandleId handle, uint64_t offset, uint64_t size) {
-    Inside& in = *inside_;
-    return await<Result<ReadData>>(
-        in.loop, [&](auto done) { in.vfs->read(in.caller, handle, offset, size, done); });
-}
-
-Status RemoteFs::close_written(HandleId handle) {
-    Inside& in = *inside_;
-    const Status synced =
-        await<Status>(in.loop, [&](auto done) { in.vfs->fsync(in.caller, handle, false, done); });
-    close(handle);
-    return synced;
+    return inside_->call<Result<ReadData>>(&Vfs::read, handle, offset, size);
 }
 
 void RemoteFs::close(HandleId handle) {

@@ -16,11 +16,34 @@
 
 namespace lumeofs::client {
 
+// As for openat(2). Without a directory, a path begins at the root of the export.
+struct Path {
+    Path(std::string whole) : text(std::move(whole)) {}
+    Path(const char* whole) : text(whole) {}
+    Path(InodeId directory, std::string rest) : from(directory), text(std::move(rest)) {}
+    Path(const Location& at) : Path(at.parent, at.name) {}
+
+    InodeId from;
+    std::string text;
+};
+
+struct UploadedFile {
+    uint32_t mode = 0;
+    uint64_t size = 0;  // roughly
+    std::function<Status(HandleId)> fill;
+    // Called only for a new file, when it has its data but no name yet. Attributes that are set
+    // then share the commit of the data.
+    std::function<void(const Attr&)> before_naming;
+    bool is_new = false;  // saves the lookup; Errc::exist if the name is taken after all
+    // Another upload could take the space that the undoing of a rewrite in place needs. So without
+    // this flag, a file that cannot be staged fails with Errc::nospc.
+    bool is_alone = true;
+};
+
 class RemoteFs {
 public:
-    // Without a key in clear. Paths begin at the root of its export.
-    explicit RemoteFs(const std::optional<auth::Token>& key = {});
-    ~RemoteFs();  // writes back; errors of that were shown by close_written()
+    explicit RemoteFs(const std::optional<auth::Token>& key = {});  // without a key in clear
+    ~RemoteFs();  // writes back; only sync() reports errors of that
     RemoteFs(const RemoteFs&) = delete;
     RemoteFs& operator=(const RemoteFs&) = delete;
 
@@ -32,24 +55,21 @@ public:
     // S3 keys: for any other, the cluster would take its file to be renewed.
     void renew_key_in_memory();
 
-    Result<Attr> find(const std::string& path);  // symbolic links are followed
+    Result<Attr> find(const Path& path);        // symbolic links are followed
+    Result<Attr> find_link(const Path& path);   // as lstat(2)
+    Result<Location> locate(const Path& path);  // its last name, which need not exist
     Result<Attr> make_directory(const std::string& path, uint32_t mode);  // may exist
     Result<std::vector<DirEntry>> list(InodeId directory);
     Result<DirPage> list_page(InodeId directory, uint64_t cookie);  // without "." and ".."
-    Status rename(const std::string& from, const std::string& to, bool may_replace);
+    Status rename(const Path& from, const Path& to, bool may_replace);
     // Gives the root directory to this process's user and group, if it is root's and empty.
     // Like a mount by root, this needs a cluster without keys or a key that allows root.
     Status claim_empty_root();
-    Status remove(const std::string& path);            // a file, or an empty directory
-    Status remove_directory(const std::string& path);  // an empty one, or a snapshot
-    // Made or emptied, for writing.
-    Result<HandleId> create(const std::string& path, uint32_t mode);
-    // Stores what `fill` writes, about `size` bytes. `path` changes only after all of it is
-    // durable. An existing file keeps its owner, attributes and other names (see upload.cc).
-    Status upload(const std::string& path,
-                  uint32_t mode,
-                  uint64_t size,
-                  const std::function<Status(HandleId)>& fill);
+    Status remove(const Path& path);            // a file, or an empty directory
+    Status remove_directory(const Path& path);  // an empty one, or a snapshot
+    // `path` changes only after all data is durable. An existing file keeps its owner, attributes
+    // and other names (see upload.cc).
+    Status upload(const Path& path, const UploadedFile& file);
     Result<Opened> open(InodeId file);
     Status write(HandleId handle, uint64_t offset, Buffer data);
     // Short only at the end.
@@ -68,7 +88,6 @@ public:
     // The same of a directory and all below it, as of one moment; for root only (tree_clone.cc).
     // It serves the cases that start_clone() declines.
     Result<Cloned> clone_tree(const Attr& from, const std::string& path);
-    Status close_written(HandleId handle);  // the data is on stable storage
     void close(HandleId handle);
 
     // Tree jobs, which the leader runs (leader_jobs.cc). The result is the job's number.
@@ -81,14 +100,13 @@ public:
 
     uint32_t volume_group();
     Result<std::string> path_of(InodeId directory);
-    Result<Attr> find_link(const std::string& path);  // as lstat(2)
     Result<std::string> read_link(InodeId link);
     // Of any type in `mode` but a regular file. `target` is that of a symbolic link.
-    Result<Attr> make_node(const std::string& path,
+    Result<Attr> make_node(const Path& path,
                            uint32_t mode,
                            uint32_t device,
                            const std::string& target);
-    Status link(InodeId file, const std::string& path);
+    Status link(InodeId file, const Path& path);
     Result<Attr> set_attributes(InodeId ino, const SetAttrs& changes);
     Result<Bytes> list_xattrs(InodeId ino);  // names, each ended by a NUL
     Result<Bytes> get_xattr(InodeId ino, const std::string& name);

@@ -159,20 +159,18 @@ Result<RemoteFs::Cloned> RemoteFs::clone_tree(const Attr& from, const std::strin
     Inside& in = *inside_;
     if (in.caller.uid != 0)
         return Status(Errc::perm, "a tree is cloned from a snapshot, which only root may take");
-    std::string parent, name;
-    split(path, &parent, &name);
-    LFS_ASSIGN(const Attr above, find(parent));
+    LFS_ASSIGN(const Location at, locate(path));
     TreeClone work(*this);
     const uint64_t shared = in.bytes_shared();
     LFS_ASSIGN(const Inside::CloneSnapshot snapshot, in.take_snapshot(from));
     const std::string& hidden = snapshot.name;
-    Status status = work.copy(snapshot.top, above.ino, hidden);
+    Status status = work.copy(snapshot.top, at.parent, hidden);
     if (status.is_ok()) status = work.call<Status>(&Vfs::sync_all);
     if (status.is_ok()) status = work.mark_copies();
     if (status.is_ok())
         status = work.call<Status>(
-            &Vfs::rename, above.ino, hidden, above.ino, name, uint32_t{RENAME_NOREPLACE});
-    if (!status.is_ok()) ignore(work.remove(above.ino, hidden), "the first error says more");
+            &Vfs::rename, at.parent, hidden, at.parent, at.name, uint32_t{RENAME_NOREPLACE});
+    if (!status.is_ok()) ignore(work.remove(at.parent, hidden), "the first error says more");
     const Status removed = in.remove_snapshot(snapshot);
     LFS_TRY(status.is_ok() ? removed : status.with_context(path));
     return Cloned{work.bytes, in.bytes_shared() - shared, {}, work.incomplete};

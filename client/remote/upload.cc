@@ -14,6 +14,7 @@
 #include <cstdlib>
 #include <sstream>
 
+#include "client/remote/entries.h"
 #include "client/remote/inside.h"
 #include "common/base/inode_flags.h"
 
@@ -21,29 +22,27 @@ namespace lumeofs::client {
 
 class RemoteFs::Upload {
 public:
-    Upload(RemoteFs& fs, std::string path) : fs_(fs), in_(*fs.inside_), path_(std::move(path)) {}
+    Upload(RemoteFs& fs, const UploadedFile& file) : fs_(fs), in_(*fs.inside_), file_(file) {}
     Upload(const Upload&) = delete;
     Upload& operator=(const Upload&) = delete;
     ~Upload() {
         for (const HandleId handle : handles_) fs_.close(handle);
     }
 
-    Status run(uint32_t mode, uint64_t size, const std::function<Status(HandleId)>& fill) {
-        const Result<Attr> old = fs_.find(path_);
+    Status run(const Path& path) {
+        Result<Attr> old = file_.is_new ? Result<Attr>(Errc::noent) : fs_.find_link(path);
+        const bool is_link = old && S_ISLNK(old->mode);
+        if (is_link) old = fs_.find(path);
         if (!old && old.code() != Errc::noent) return old.status();
         if (old && !S_ISREG(old->mode))
             return Status(S_ISDIR(old->mode) ? Errc::isdir : Errc::exist);
-        if (old) {
-            LFS_ASSIGN(path_, follow_links(fs_, path_));
-        }
-        std::string name;
-        split(path_, &directory_, &name);
-        LFS_ASSIGN(parent_, fs_.find(directory_));
-        if (old) return replace(*old, size, fill);
-        LFS_ASSIGN(const Opened staged, create_unnamed(parent_.ino, mode));
-        LFS_TRY(fill(staged.handle));
-        LFS_TRY(sync(staged));
-        return in_.call<Result<Attr>>(&Vfs::link, staged.attr.ino, parent_.ino, name).status();
+        LFS_ASSIGN(at_, old && is_link ? follow_links(fs_, path) : fs_.locate(path));
+        if (old) return replace(*old);
+        LFS_ASSIGN(const Opened staged, create_unnamed(at_.parent, file_.mode));
+        LFS_TRY(file_.fill(staged.handle));
+        file_.before_naming(staged.attr);
+        LFS_TRY(RemoteEntries(fs_).finish_writing(staged.handle));
+        return fs_.link(staged.attr.ino, at_);
     }
 
 private:
@@ -85,31 +84,30 @@ private:
     }
 
     // Beside the target, or in the nearest directory above that has room and may be written.
-    Result<std::optional<Opened>> stage_for(const Attr& old, uint64_t size) {
-        stage_ = parent_.ino;
-        for (std::string path = directory_;;) {
+    Result<std::optional<Opened>> stage_for(const Attr& old) {
+        for (stage_ = at_.parent;;) {
             LFS_ASSIGN(const StatFs room, fs_.statfs(stage_));
             const uint64_t free = room.free_bytes + room.trash_bytes;
             // If not even one version fits, the writes report why.
-            if (size <= free || size > free + old.size) {
+            if (file_.size <= free || file_.size > free + old.size) {
                 const Result<Opened> staged = create_unnamed(stage_, 0600, true);
                 if (staged) return std::optional(*staged);
                 if (staged.code() != Errc::acces && staged.code() != Errc::perm)
                     return staged.status();
             }
-            const Result<Attr> above = fs_.find(path += "/..");
+            const Result<Attr> above = fs_.find({stage_, ".."});
             if (!above || above->ino == stage_) return std::optional<Opened>();
             stage_ = above->ino;
         }
     }
 
-    Status replace(const Attr& old, uint64_t size, const std::function<Status(HandleId)>& fill) {
+    Status replace(const Attr& old) {
         LFS_ASSIGN(
             const Opened target,
             keep_open(in_.call<Result<Opened>>(&Vfs::open, old.ino, kWrite | OpenMode::kAsStored)));
         was_incomplete_ = (old.flags & InodeFlags::kDataPending) != 0;
-        LFS_ASSIGN(const std::optional<Opened> place, stage_for(old, size));
-        if (!place) return rewrite_in_place(target, fill);
+        LFS_ASSIGN(const std::optional<Opened> place, stage_for(old));
+        if (!place) return file_.is_alone ? rewrite_in_place(target) : Status(Errc::nospc);
         const Opened& staged = *place;
         // Only files of one policy can share chunks, and only root can set one.
         const std::string policy = policy_of(old.ino);
@@ -119,18 +117,18 @@ private:
             has_same_policy =
                 fs_.set_xattr(staged.attr.ino, std::string(kPolicyName), as_view(policy)).is_ok();
         }
-        LFS_TRY(fill(staged.handle));
+        LFS_TRY(file_.fill(staged.handle));
         LFS_TRY(sync(staged));
+        LFS_ASSIGN(const Attr parent, fs_.find({at_.parent, ""}));
         LFS_ASSIGN(const Attr now, in_.call<Result<Attr>>(&Vfs::getattr, old.ino, target.handle));
-        const std::string hidden =
-            fmt::format("{}/.lumeofs-upload-{:016x}", directory_, system_random());
-        const bool can_rename = stage_ == parent_.ino && has_same_policy && now.nlink <= 1 &&
-                                (parent_.flags & InodeFlags::kProtected) == 0 &&
+        const Path hidden(at_.parent, fmt::format(".lumeofs-upload-{:016x}", system_random()));
+        const bool can_rename = stage_ == at_.parent && has_same_policy && now.nlink <= 1 &&
+                                (parent.flags & InodeFlags::kProtected) == 0 &&
                                 copy_attributes(now, staged.attr).is_ok() &&
                                 fs_.link(staged.attr.ino, hidden).is_ok();
         if (!can_rename)
             return in_.call<Status>(&Vfs::replace_contents, staged.handle, target.handle);
-        Status renamed = fs_.rename(hidden, path_, true);
+        Status renamed = fs_.rename(hidden, at_, true);
         if (!renamed.is_ok()) ignore(fs_.remove(hidden), "the first error is reported");
         return renamed;
     }
@@ -140,7 +138,7 @@ private:
         SetAttrs owner;
         if (old.uid != staged.uid) owner.uid = old.uid;
         if (old.gid != staged.gid) owner.gid = old.gid;
-        LFS_TRY(fs_.set_attributes(staged.ino, owner));
+        if (owner.uid || owner.gid) LFS_TRY(fs_.set_attributes(staged.ino, owner));
         if ((staged.flags & InodeFlags::kAcl) != 0)
             LFS_TRY(fs_.remove_xattr(staged.ino, std::string(kAclName)));
         LFS_ASSIGN(const Bytes listed, fs_.list_xattrs(old.ino));
@@ -200,7 +198,7 @@ private:
     }
 
     // The local copy has a name, so that it survives a kill.
-    Status rewrite_in_place(const Opened& target, const std::function<Status(HandleId)>& fill) {
+    Status rewrite_in_place(const Opened& target) {
         const char* temporary = std::getenv("TMPDIR");
         std::string copy =
             fmt::format("{}/lumeofs-upload-XXXXXX", temporary ? temporary : "/var/tmp");
@@ -209,7 +207,7 @@ private:
         bool is_needed = false;
         if (!status.is_ok()) {
             status = status.with_context("cannot save the old version as " + copy);
-        } else if (status = rewrite(target, fill); !status.is_ok()) {
+        } else if (status = rewrite(target, file_.fill); !status.is_ok()) {
             const auto restore = [&](HandleId to) { return write_from(local, to); };
             is_needed = !rewrite(target, restore, was_incomplete_).is_ok();
             if (!is_needed) restore_time(target);
@@ -222,18 +220,15 @@ private:
 
     RemoteFs& fs_;
     Inside& in_;
-    std::string path_, directory_;
-    Attr parent_;
+    const UploadedFile& file_;
+    Location at_;
     std::vector<HandleId> handles_;
     InodeId stage_;  // the directory of the staged file
     bool was_incomplete_ = false;
 };
 
-Status RemoteFs::upload(const std::string& path,
-                        uint32_t mode,
-                        uint64_t size,
-                        const std::function<Status(HandleId)>& fill) {
-    return Upload(*this, path).run(mode, size, fill);
+Status RemoteFs::upload(const Path& path, const UploadedFile& file) {
+    return Upload(*this, file).run(path);
 }
 
 }  // namespace lumeofs::client

@@ -4,19 +4,19 @@ import http.client
 import os
 from pathlib import Path
 
-from lab import sh, until
+from lab import sh
 
 FILE = "/api/v1/files/conditional"
 DATE, EARLIER = "Sun, 06 Nov 1994 08:49:37 GMT", "Sun, 06 Nov 1994 08:49:36 GMT"
 
 
-def begin(method, *fields, path=FILE):
+def begin(method, *fields, path=FILE, length=10):
     connection = http.client.HTTPConnection("127.0.0.1", 9000, timeout=60)
     connection.putrequest(method, path)
     for field in fields:
         connection.putheader(*field.split(": ", 1))
     if method == "PUT":
-        connection.putheader("Content-Length", "10")
+        connection.putheader("Content-Length", str(length))
     connection.endheaders()
     return connection
 
@@ -77,13 +77,14 @@ def conditional_changes():
             expect(412, method, field)
     expect(400, "PUT", "Content-Range: bytes 0-9/20")
 
-    slow = begin("PUT", f"If-Match: {tag}")
-    until(lambda: any(name.startswith(".lumeofs-upload") for name in os.listdir("mnt")))
-    newer = expect(204, "PUT", f"If-Match: {tag}")["ETag"]
-    slow.send(b"overwrites")
-    assert slow.getresponse().status == 412
-    assert Path("mnt/conditional").read_text() == "0123456789"
-    expect(204, "DELETE", f"If-Match: {newer}")
+    for length in (10, 5000):  # the smaller body travels with its commit
+        slow = begin("PUT", f"If-Match: {tag}", "Expect: 100-continue", length=length)
+        assert slow.sock.recv(99) == b"HTTP/1.1 100 Continue\r\n\r\n"  # its condition holds so far
+        tag = expect(204, "PUT", f"If-Match: {tag}")["ETag"]
+        slow.send(b"x" * length)
+        assert slow.getresponse().status == 412
+        assert Path("mnt/conditional").read_text() == "0123456789"
+    expect(204, "DELETE", f"If-Match: {tag}")
 
 
 def request_forms():
