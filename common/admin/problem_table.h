@@ -240,14 +240,13 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"CHANGES_LOST",
      Severity::warning,
      Concern::advice,
-     "A mount has lost unsynced changes: its client crashed, a write-back failed, or another "
-     "client changed the same files during an outage.",
+     "A mount has lost unsynced changes: another client changed the same files during an outage, "
+     "its session ended, or a write-back failed.",
      "Files and directories may lack those changes. If no call could report the loss, its author "
-     "is fenced: renames, links and removals fail with EIO.",
+     "is fenced: creations, removals, renames and links fail with EIO.",
      "Check the output of the programs that ran on that mount. Then write the listed files anew "
-     "or remove them, end the author's service, container or login session, or run "
-     "`lumeofs sync --accept-loss MOUNTPOINT` on that host as "
-     "the author or root. Without a fence, the notice ends an hour after the crash."},
+     "or remove them, or run `lumeofs sync --accept-loss MOUNTPOINT` on that host as the author "
+     "or root. Without a fence, the notice ends after an hour."},
     {"FILES_RECOVERED",
      Severity::warning,
      Concern::advice,

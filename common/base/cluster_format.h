@@ -58,6 +58,7 @@ enum class Feature : uint32_t {
     trash_bypass = 4,     // a recursive removal can skip the trash, and counts what it keeps
 
     clock_corrections = 5,   // stored times that lie ahead follow a correction of the clock
+    incomplete_outputs = 5,  // the mark of a file that has lost data can close it to readers
     marked_copies = 5,       // a copy of a file that has lost data is marked too
     merged_attributes = 5,   // the change log merges repeated changes of a hard link
     uncommitted_writes = 5,  // a write lease that ends without a commit counts as a change

@@ -44,8 +44,8 @@ struct InodeFlags {
     static constexpr uint32_t kSnapshots = 0x400;  // a directory of which there are some
     static constexpr uint32_t kTrashed = 0x800;    // only the trash has it
     static constexpr uint32_t kIncomplete = 0x1000;  // its writer may have uncommitted data
-    // Format 3: a new file that may have been closed before its data was committed. Only its
-    // writer can open it, unless the open truncates.
+    // Format 3: a new file that may have been closed before its data was committed, or (format 5)
+    // an output that has lost data. Only its writer can open it, unless the open truncates.
     static constexpr uint32_t kDataPending = 0x2000;
     static constexpr uint32_t kMayLackData = kIncomplete | kDataPending;
     // Format 3: an unchanged recovery copy. Its holes count towards no quota.

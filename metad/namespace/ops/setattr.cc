@@ -230,7 +230,7 @@ static Reply setattr(OpContext& ctx, const wire::SetAttrT& op) {
     if (sets_mark(ctx, op)) row.flags |= InodeFlags::kLostData;
     if (op.data_pending && has(op, Bits::size) && ctx.t.format().has(Feature::content_replacement))
         row.flags |= InodeFlags::kDataPending;
-    if (op.data_pending && sets_mark(ctx, op) && ctx.t.format().has(Feature::marked_copies))
+    if (op.data_pending && sets_mark(ctx, op) && ctx.t.format().has(Feature::incomplete_outputs))
         row.flags |= InodeFlags::kDataPending;
     if (has(op, Bits::flags)) row.flags = (row.flags & ~InodeFlags::kOfChattr) | op.flags;
     if (ctx.caller.recovers && row.is_regular() && !row.is_inline &&
