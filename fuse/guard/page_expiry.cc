@@ -12,6 +12,7 @@
 
 #include "common/env/boot_clock.h"
 #include "fuse/guard/ledger_file.h"
+#include "fuse/nodes/own_mount.h"
 
 namespace lumeofs::fusefs {
 namespace {
@@ -32,9 +33,7 @@ void* invalidate(void* argument) {
     const std::unique_ptr<std::shared_ptr<Files>> owner(
         static_cast<std::shared_ptr<Files>*>(argument));
     Files& files = **owner;
-    const auto device = static_cast<unsigned>(files.device);
-    const bool is_apart = close_range(device + 1, ~0U, CLOSE_RANGE_UNSHARE) == 0;
-    if (is_apart) close_range(0, device - 1, 0);
+    separate_thread("lumeofs-expiry", files.device);
     files.has_device.release();
     for (size_t at = files.next++; at < files.inodes.size(); at = files.next++)
         invalidate_pages(files.device, files.inodes[at].value);

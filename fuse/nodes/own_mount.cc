@@ -20,6 +20,12 @@ struct NodeHandle {  // the file_handle of a FUSE node
 
 }  // namespace
 
+bool separate_thread(const char* name, int kept) {
+    prctl(PR_SET_NAME, name);
+    return close_range(static_cast<unsigned>(kept + 1), ~0U, CLOSE_RANGE_UNSHARE) == 0 &&
+           (kept <= 0 || close_range(0, static_cast<unsigned>(kept - 1), 0) == 0);
+}
+
 bool use_group(gid_t group) {
     const auto present = [] { return static_cast<gid_t>(setfsgid(static_cast<gid_t>(-1))); };
     if (present() == group) return true;

@@ -14,6 +14,11 @@ namespace lumeofs::fusefs {
 
 inline constexpr uint64_t kInside = RESOLVE_BENEATH | RESOLVE_NO_XDEV;
 
+// Names the calling thread, and gives it a descriptor table of its own that has only `kept`.
+// The kernel ends a mount when /dev/fuse is closed. If client and guard are both killed, a thread
+// that waits for the mount would otherwise keep the device open for ever.
+bool separate_thread(const char* name, int kept = -1);
+
 // With this file system group, root's calls are known as replays in any client of the mount.
 inline constexpr gid_t kReplayGroup = 4'294'921'286;
 // For this thread alone. Unlike another user, another group costs no capability.

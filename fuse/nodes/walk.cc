@@ -2,7 +2,6 @@
 #include "fuse/nodes/walk.h"
 
 #include <fcntl.h>
-#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -26,13 +25,10 @@ std::string name_in_kernel(int descriptor) {
 
 }  // namespace
 
-// The kernel ends a mount when /dev/fuse is closed. After kill -9 a thread that waits for the mount
-// would keep it open for ever, if the Guard was killed too. So this one has descriptors of its own.
 int Walk::run(const std::string& mount_point, dev_t device, const std::string& path) {
     int error = 0;
     std::thread([&] {
-        close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_UNSHARE);
-        prctl(PR_SET_NAME, kThreadName);
+        separate_thread(kThreadName);
         thread_ = gettid();
         error = go(mount_point, device, path);
     }).join();

@@ -98,7 +98,7 @@ void OwnFiles::begin_due() {
     }
 }
 
-// The inner thread has descriptors of its own, for the reason that nodes/walk.cc gives.
+// The outer thread reports to the loop, which needs the descriptors of the process.
 void OwnFiles::begin(Key key) {
     Call& call = calls_.at(key);
     const Target target{session_.options().mount_point,
@@ -108,7 +108,7 @@ void OwnFiles::begin(Key key) {
                         session_.vfs().shown_number(key.first).value,
                         session_.vfs().parts().pages.has_one_handle(key.first)};
     const auto run = [&call, target, key] {
-        close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_UNSHARE);
+        separate_thread("lumeofs-pages");
         call.thread = gettid();
         call.is_done = use_group(kOwnFileGroup) && act_on(target, key.second);
         call.thread = 0;
