@@ -66,16 +66,18 @@ public:
     // Requires: it is unmounted, and none of its timers is due on a running loop.
     ~Session();
 
-    // --- session_start.cc; all but abort() and the two restores are for the main thread
+    // --- session_start.cc, for the main thread
     Status mount();  // through the guard
     void unmount();  // without a guard, it only ends the connection
     // Takes the kernel's connection out of a packet of the guard, and answers or replays its INIT.
     Status connect(GuardPacket& packet);
+    void abort();  // the connection; thread-safe
+
+    // --- session_ledger.cc; all but the two restores are for the main thread
     // Reads the ledger of a crashed client, and takes over its unanswered requests.
     Result<wire::SavedMountT> recover(OwnedFd ledger);
     // From now on the guard restarts this client, and no predecessor continues. False: it has died.
     bool announce();
-    void abort();          // the connection; thread-safe
     void start_journal();  // announce() does that for a first client
     // Before StateTransfer::resume(), which `restore_journal` follows.
     void restore(wire::SavedMountT& state);
@@ -269,8 +271,8 @@ private:
     std::vector<client::HandleId> failed_writes_;  // from its journal
     SharedMemory ledger_memory_;
     std::unique_ptr<client::CrashLedger> ledger_;
-    std::unique_ptr<RequestJournal> journal_;  // with a ledger, unless the kernel resends requests
-    client::Journal* changes_ = nullptr;       // with a ledger; the mount owns it
+    std::unique_ptr<RequestJournal> request_journal_;  // with a ledger, unless the kernel resends
+    client::Journal* journal_ = nullptr;               // with a ledger; the mount owns it
     std::shared_ptr<client::JournalContents> crashed_journal_;  // until restore()
     // After a crash, until the first request that is not the predecessor's.
     std::optional<std::set<client::RequestId>> resent_;
