@@ -11,7 +11,8 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-RELEASE_WITH = {"6.1": "bookworm", "6.12": "trixie"}
+RELEASE_WITH = {"6.1": "bookworm", "6.12": "trixie", "newest": "trixie-backports"}
+LATER_REMOVED = {"crc32c_generic"}  # modules
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 
 
@@ -26,7 +27,10 @@ def sources_for(release):
     archives = set(re.findall(r"^(\S+) [a-z]+(-security|)$", targets, re.M))
     if not archives:
         raise SystemExit("apt knows no Debian mirror: run apt-get update")
-    return "".join(f"deb [arch=amd64 signed-by={KEYRING}] {uri} {release}{suffix} main\n"
+    stable = release.removesuffix("-backports")
+    if stable != release:
+        archives |= {(uri, "-backports") for uri, suffix in archives if not suffix}
+    return "".join(f"deb [arch=amd64 signed-by={KEYRING}] {uri} {stable}{suffix} main\n"
                    for uri, suffix in sorted(archives))
 
 
@@ -39,13 +43,14 @@ class Archive:
             (state / folder).mkdir(parents=True, exist_ok=True)
         (state / "sources.list").write_text(sources_for(release))
         (state / "status").touch()
+        preferred = release if release.endswith("-backports") else ""
         # Read after the host's configuration, of which proxies stay and hooks go.
         (state / "apt.conf").write_text(f"""
             Dir::Etc {{ SourceList "{state}/sources.list"; SourceParts "{state}/empty";
                         Preferences "{state}/status"; PreferencesParts "{state}/empty"; }};
             Dir::State {{ Lists "{state}/lists"; Status "{state}/status"; }};
             Dir::Cache {{ pkgcache "{state}/pkgcache.bin"; srcpkgcache ""; }};
-            APT::Default-Release "";
+            APT::Default-Release "{preferred}";
             Acquire::Languages "none";
             Acquire::Retries "3";
 #clear APT::Update;
@@ -59,6 +64,11 @@ class Archive:
     def current_kernel(self):
         depends = self.apt("apt-cache", "depends", "linux-image-amd64")
         return re.search(r"Depends: (linux-image-\S+)", depends)[1]
+
+    def parts_of(self, kernel):
+        """Newer kernels have their image and their modules in further packages."""
+        depends = self.apt("apt-cache", "depends", kernel)
+        return [kernel, *re.findall(r"Depends: (linux-(?:base|binary|modules)-\S+)", depends)]
 
     def unpack(self, package, into):
         with tempfile.TemporaryDirectory() as downloads:
@@ -79,12 +89,12 @@ class Kernel:
             for outdated in self.root.parent.glob("linux-image-*"):
                 shutil.rmtree(outdated)
             partial = self.root.with_name(package + ".partial")
-            archive.unpack(package, partial)
-            archive.unpack("busybox-static", partial)
+            for part in [*archive.parts_of(package), "busybox-static"]:
+                archive.unpack(part, partial)
             partial.rename(self.root)
-        self.image, = self.root.glob(f"boot/vmlinuz-{series}.*")
+        self.release = package.removeprefix("linux-image-")
+        self.image, = [*self.root.glob("boot/vmlinuz-*"), *self.root.glob("usr/lib/*/*/vmlinuz")]
         self.busybox = self.in_root_or_usr("bin/busybox")
-        self.release = self.image.name.removeprefix("vmlinuz-")
 
     def in_root_or_usr(self, path):
         return self.root / path if (self.root / path).exists() else self.root / "usr" / path
@@ -111,5 +121,6 @@ class Kernel:
             ordered[name] = content
 
         for name in names:
-            add(name)
+            if name in files or name not in LATER_REMOVED:
+                add(name)
         return ordered
