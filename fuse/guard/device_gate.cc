@@ -7,7 +7,10 @@
 #include <atomic>
 #include <cerrno>
 #include <csignal>
+#include <string>
 #include <utility>
+
+#include "common/env/whole_file.h"
 
 namespace lumeofs::fusefs {
 namespace {
@@ -25,11 +28,23 @@ static_assert(sizeof(DeviceGate) <= kDeviceGateBytes / 2 &&
 const SharedMemory* volatile g_gate_memory = nullptr;  // it stays mapped, for the signal handler
 std::atomic<DeviceGate*> g_own_gate = nullptr;
 
-void close_gate(DeviceGate& gate) {
+bool is_gone(pid_t process, pid_t thread) {
+    return tgkill(process, thread, 0) != 0 && errno == ESRCH;
+}
+
+// A main thread stays as a zombie for as long as another one waits, possibly for the successor.
+bool is_gone_or_zombie(pid_t process, pid_t thread) {
+    if (is_gone(process, thread)) return true;
+    if (thread != process) return false;
+    const Result<std::string> line = read_whole_file("/proc/" + std::to_string(process) + "/stat");
+    return line && line->substr(line->rfind(')') + 1).starts_with(" Z");
+}
+
+void close_gate(DeviceGate& gate, bool (*has_ended)(pid_t process, pid_t thread)) {
     for (;; poll(nullptr, 0, 1)) {
         const pid_t reader = gate.state.fetch_or(kGateClosed) & ~kGateClosed;
         if (reader == 0 || reader == gettid()) break;
-        if (tgkill(gate.process, reader, 0) != 0 && errno == ESRCH) break;
+        if (has_ended(gate.process, reader)) break;
     }
     gate.state = kGateClosed;
 }
@@ -45,14 +60,14 @@ void install_device_gate(SharedMemory memory, size_t offset) {
 
 bool close_device_gate(MutableView memory) {
     DeviceGate& gate = *reinterpret_cast<DeviceGate*>(memory.data());
-    close_gate(gate);
+    close_gate(gate, is_gone_or_zombie);
     return gate.has_fatal_signal.exchange(false);
 }
 
 void close_own_device_gate() {
     if (DeviceGate* const gate = g_own_gate) {
         gate->has_fatal_signal = true;
-        close_gate(*gate);
+        close_gate(*gate, is_gone);
     }
 }
 
