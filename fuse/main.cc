@@ -479,7 +479,10 @@ int run(MountOptions options, GuardLink& guard, GuardPacket& start) {
     Session* mounted = nullptr;
     const auto flags_now = [&] { return flags.at_request(mounted ? mounted->requests() : 0); };
     client_options.atime = [&](bool directory) { return atime_rule(flags_now(), directory); };
-    client_options.deferred = [&] { return deferred_by(flags_now(), options); };
+    client_options.deferred = [&] {
+        const client::Deferred wanted = deferred_by(flags_now(), options);
+        return mounted ? mounted->sync().limit(wanted) : wanted;
+    };
     connect_to_session(mounted, &client_options);
     std::unique_ptr<client::Vfs> vfs;
     const auto create = [&] {

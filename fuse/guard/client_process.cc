@@ -19,6 +19,10 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <sstream>
+
+#include "common/env/whole_file.h"
+#include "fuse/nodes/own_mount.h"
 
 namespace lumeofs::fusefs {
 namespace {
@@ -76,6 +80,31 @@ void cut_connections(pid_t process) {
     }
 }
 
+// Such a process exits only after its successor has started.
+bool has_only_triggers(pid_t process) {
+    int triggers = 0;
+    for (const int thread : numbers_in(fmt::format("/proc/{}/task", process))) {
+        if (thread == process) continue;
+        const auto name = read_whole_file(fmt::format("/proc/{}/task/{}/comm", process, thread));
+        if (!name || !name->starts_with(kTriggerThread)) return false;
+        ++triggers;
+    }
+    return triggers > 0;
+}
+
+// As waitpid(2) will report it. 0 if the main thread has not exited, or this one may not know.
+int status_of_main_thread(pid_t process) {
+    constexpr int kFirstAfterName = 3, kExitCode = 52;  // fields in proc(5)
+    const Result<std::string> line = read_whole_file(fmt::format("/proc/{}/stat", process));
+    if (!line) return 0;
+    std::istringstream fields(line->substr(line->rfind(')') + 1));
+    std::string skipped;
+    for (int field = kFirstAfterName; field < kExitCode; ++field) fields >> skipped;
+    int status = 0;
+    fields >> status;
+    return status;
+}
+
 pid_t process_behind(int pidfd) {
     std::ifstream info(fmt::format("/proc/self/fdinfo/{}", pidfd));
     pid_t pid = 0;
@@ -130,22 +159,23 @@ void ClientProcess::signal(int number) const {
     if (!status_) kill(pid_, number);
 }
 
-bool ClientProcess::reap_within(Nanos patience) {
-    for (const Nanos until = ticks_now() + patience; !status_; poll(nullptr, 0, 2)) {
-        pollfd exited = {pidfd(), POLLIN, 0};
-        int status = SIGKILL;
-        if (is_adopted_ ? poll(&exited, 1, 0) == 1 : waitpid(pid_, &status, WNOHANG) == pid_)
-            status_ = status;
-        if (status_ || ticks_now() >= until) break;
-    }
+bool ClientProcess::reap() {
+    if (status_) return true;
+    pollfd exited = {pidfd(), POLLIN, 0};
+    int status = SIGKILL;
+    if (is_adopted_ ? poll(&exited, 1, 0) == 1 : waitpid(pid_, &status, WNOHANG) == pid_)
+        status_ = status;
     return status_.has_value();
 }
 
-bool ClientProcess::has_ended() { return reap_within(0) || life_.has_ended(); }
+bool ClientProcess::has_ended() { return reap() || life_.has_ended(); }
 
 void ClientProcess::await_end() {
     while (!has_ended()) poll(nullptr, 0, 2);
-    if (!reap_within(kExitAwaited)) cut_connections(pid_);
+    for (const Nanos until = ticks_now() + kExitAwaited; !reap(); poll(nullptr, 0, 2)) {
+        if (has_only_triggers(pid_)) return;
+        if (ticks_now() >= until) return cut_connections(pid_);
+    }
 }
 
 int ClientProcess::await_exit() {
@@ -161,9 +191,10 @@ bool ClientProcess::was_killed() const {
 }
 
 std::string ClientProcess::cause_of_end() const {
-    if (!status_ || is_adopted_) return "has died";
-    if (WIFEXITED(*status_)) return fmt::format("exited with status {}", WEXITSTATUS(*status_));
-    return fmt::format("was killed by signal {}", WTERMSIG(*status_));
+    if (is_adopted_) return "has died";
+    const int status = status_ ? *status_ : status_of_main_thread(pid_);
+    if (WIFSIGNALED(status)) return fmt::format("was killed by signal {}", WTERMSIG(status));
+    return status_ ? fmt::format("exited with status {}", WEXITSTATUS(status)) : "has died";
 }
 
 }  // namespace lumeofs::fusefs

@@ -48,7 +48,7 @@ public:
     std::string cause_of_end() const;  // "exited with status 1"
 
 private:
-    bool reap_within(Nanos patience);
+    bool reap();
 
     pid_t pid_ = 0;
     OwnedFd pidfd_;

@@ -26,6 +26,8 @@ constexpr uint32_t kMapsDirect = 1u
 constexpr uint32_t kExpiresNames = 1u << 3;  // FUSE_HAS_EXPIRE_ONLY, likewise
 constexpr uint32_t kResends = 1u << 7;       // FUSE_HAS_RESEND
 constexpr uint32_t kAllowsIdmap = 1u << 8;   // FUSE_ALLOW_IDMAP
+constexpr uint32_t kSendsSyncfs = 1u << 12;  // FUSE_HAS_SYNCFS
+constexpr uint32_t kMinorOfSyncfs = 47;      // the protocol that defines that bit
 constexpr uint32_t kTmpfile = 51, kStatx = 52;
 // libfuse divides max_write by the page size, but each segment of a writev(2) takes a page too.
 constexpr uint16_t kPagesPerRequest = 256;
@@ -122,6 +124,8 @@ RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags) 
         reinterpret_cast<fuse_create_in*>(&request + 1)->flags |= O_TMPFILE;
     }
     if (facts.statx) request.opcode = FUSE_GETATTR;
+    facts.syncfs = request.opcode == FUSE_SYNCFS;
+    if (facts.syncfs) request.opcode = FUSE_STATFS;
     const auto* set = arguments_of<fuse_setattr_in>(request, size);
     if (request.opcode == FUSE_SETATTR && set)
         facts.clear_suid = (set->valid & FATTR_KILL_SUIDGID) != 0;
@@ -155,6 +159,8 @@ RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags) 
     facts.is_resent = (request.unique & kIsResent) != 0;
     facts.depends_on_user = (changes && request.opcode != FUSE_WRITE) ||
                             request.opcode == FUSE_LISTXATTR || name.starts_with("system.lumeofs.");
+    facts.leaves_changes = (facts.effect == RawFacts::Effect::changes && !facts.is_page) ||
+                           opens_for_writing(request, size);
     facts.opens = request.opcode == FUSE_OPEN;
     // The author of a write is the file's opener.
     facts.has_author = (changes && request.opcode != FUSE_WRITE) ||
@@ -203,18 +209,20 @@ void InitFlags::offered(const fuse_in_header& request, size_t size) {
     expires_names_ = (more & kExpiresNames) != 0;
     resends_ = (more & kResends) != 0;
     maps_ids_ = (more & kAllowsIdmap) != 0;
+    sends_syncfs_ = (more & kSendsSyncfs) != 0 && init.minor >= kMinorOfSyncfs;
     skips_flush_ = init.minor >= 35;
     tells_fsetid_ = (init.flags & FUSE_HANDLE_KILLPRIV_V2) != 0;
     extends_setxattr_ = (init.flags & FUSE_SETXATTR_EXT) != 0;
 }
 
-void InitFlags::add_to(fuse_init_out* reply, size_t size, bool idmap) {
+void InitFlags::add_to(fuse_init_out* reply, size_t size, bool idmap, bool syncfs) {
     if (size >= offsetof(fuse_init_out, flags2) + sizeof reply->flags2) {
         reply->flags |= FUSE_HANDLE_KILLPRIV_V2;
         if ((reply->flags & FUSE_MAX_PAGES) != 0) reply->max_pages = kPagesPerRequest;
         if (extends_setxattr_) reply->flags |= FUSE_SETXATTR_EXT;
         if (maps_direct_) reply->flags2 |= kMapsDirect;
         if (maps_ids_ && idmap) reply->flags2 |= kAllowsIdmap;
+        if (sends_syncfs_ && syncfs) reply->flags2 |= kSendsSyncfs;
         if (reply->flags2 != 0) reply->flags |= FUSE_INIT_EXT;
     }
     agreed({reinterpret_cast<const uint8_t*>(reply), size});
@@ -226,6 +234,7 @@ void InitFlags::agreed(View reply) {
     max_pages_ = out.max_pages;
     maps_direct_ &= (out.flags2 & kMapsDirect) != 0;
     maps_ids_ &= (out.flags2 & kAllowsIdmap) != 0;
+    sends_syncfs_ &= (out.flags2 & kSendsSyncfs) != 0;
     tells_fsetid_ &= (out.flags & FUSE_HANDLE_KILLPRIV_V2) != 0;
     extends_setxattr_ &= (out.flags & FUSE_SETXATTR_EXT) != 0;
 }

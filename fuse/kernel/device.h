@@ -19,7 +19,7 @@ class InitFlags {
 public:
     // `size` bytes of an INIT request.
     void offered(const fuse_in_header& request, size_t size);
-    void add_to(fuse_init_out* reply, size_t size, bool idmap = false);
+    void add_to(fuse_init_out* reply, size_t size, bool idmap = false, bool syncfs = false);
     // The reply that the kernel has got, possibly from another release.
     void agreed(View reply);
     // Shared mappings of files that are opened with direct_io (Linux 6.6).
@@ -30,6 +30,8 @@ public:
     bool resends() const { return resends_; }
     // It allows id-mapped mounts (Linux 6.12), and then names the caller only for new inodes.
     bool maps_ids() const { return maps_ids_; }
+    // It sends FUSE_SYNCFS (Linux 7.4), if the device was opened with the host's CAP_SYS_ADMIN.
+    bool sends_syncfs() const { return sends_syncfs_; }
     bool skips_flush() const { return skips_flush_; }            // FOPEN_NOFLUSH, Linux 5.16
     bool tells_fsetid() const { return tells_fsetid_; }          // Linux 5.11
     bool extends_setxattr() const { return extends_setxattr_; }  // Linux 5.13
@@ -40,15 +42,16 @@ private:
     bool expires_names_ = false;
     bool resends_ = false;
     bool maps_ids_ = false;
+    bool sends_syncfs_ = false;
     bool skips_flush_ = false;
     bool tells_fsetid_ = false;
     bool extends_setxattr_ = false;
     uint16_t max_pages_ = 0;
 };
 
-// The parts of a request that libfuse does not pass on. Two that it does not know are turned into
-// their older kin, whose arguments begin alike: TMPFILE (Linux 6.1) into CREATE, and STATX (6.6)
-// into GETATTR.
+// The parts of a request that libfuse does not pass on. Three that it does not know are turned
+// into older ones whose arguments begin alike: TMPFILE (Linux 6.1) into CREATE, STATX (6.6) into
+// GETATTR, and SYNCFS into STATFS.
 struct RawFacts {
     enum class Effect : uint8_t { none, changes, flushes, syncs, locks };
     Effect effect = Effect::none;
@@ -66,13 +69,19 @@ struct RawFacts {
     std::optional<bool> has_fsetid;
     std::optional<bool> keeps_setgid;  // SETXATTR of an ACL
     bool clear_suid = false;           // SETATTR; a write clears them by its uid
-    bool statx = false;
+    bool statx = false, syncfs = false;
+    bool leaves_changes = false;     // it can leave changes in memory, or lets a mapping do so
     int32_t lock_pid = 0;            // the process, not its thread
     Errc if_abandoned = Errc::intr;  // the reply if this client ends the wait, and no signal does
 };
 // An extended SETXATTR is shortened to the form that libfuse knows: `request.len` is the new size.
 RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags);
 Bytes statx_reply(const client::Attr& attr);
+
+template <typename T>
+View bytes_of(const T& reply) {
+    return {reinterpret_cast<const uint8_t*>(&reply), sizeof reply};
+}
 
 // Makes the kernel's size of a file at least `size`. It may wait for the lock of the last page.
 void raise_size(int fd, uint64_t node, uint64_t size);

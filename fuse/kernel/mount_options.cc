@@ -139,6 +139,12 @@ constexpr Word kWords[] = {
     {"nosole_writer",
      "do that only in directories that this mount has just created (the default)",
      [](MountOptions& to) { to.sole_writer = false; }},
+    {"syncfs",
+     "make sync and syncfs wait until this mount's changes are durable (the default)",
+     [](MountOptions& to) { to.syncfs = true; }},
+    {"nosyncfs",
+     "let them return without waiting for this mount",
+     [](MountOptions& to) { to.syncfs = false; }},
     {"remount",
      "change the mount(8) flags of an existing mount",
      [](MountOptions& to) { to.remount = true; }},
@@ -337,7 +343,7 @@ std::string options_in_force(const MountOptions& options) {
     all.insert(
         {{"restart", "restart"}, {"sync_close", "nosync_close"}, {"sole_writer", "nosole_writer"}});
     all.insert({{"subdir", "subdir=" + options.client.subdir}, {"log_level", "log_level=info"}});
-    all.insert({{"on_loss", "on_loss=author"}, {"inotify", "noinotify"}});
+    all.insert({{"on_loss", "on_loss=author"}, {"inotify", "noinotify"}, {"syncfs", "syncfs"}});
     for (const Number& number : kNumbers) {
         const auto get = [&](auto field) { return static_cast<uint64_t>(options.client.*field); };
         const std::string name = number.name;

@@ -46,6 +46,7 @@ struct MountOptions {
     bool acl = true;
     bool sync_close = false;
     bool sole_writer = false;
+    bool syncfs = true;
     bool kernel_cache = true;
     bool remount = false;  // only change the named flags of the mount that is there
     bool sloppy = false;

@@ -10,6 +10,8 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "fuse/kernel/owned_fd.h"
+
 namespace lumeofs::fusefs {
 namespace {
 
@@ -40,12 +42,15 @@ int open_path(int from, const std::string& path, uint64_t resolve, uint64_t flag
     return static_cast<int>(syscall(SYS_openat2, from, path.c_str(), &how, sizeof how));
 }
 
+int copy_mount(const std::string& mount_point) {
+    const OwnedFd root(open_path(AT_FDCWD, mount_point, 0));
+    if (!root) return -1;
+    return open_tree(root.get(), "", AT_EMPTY_PATH | OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+}
+
 int open_root(const std::string& mount_point) {
-    const int root = open_path(AT_FDCWD, mount_point, 0);
-    if (root < 0) return root;
-    const int copy = open_tree(root, "", AT_EMPTY_PATH | OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
-    if (copy >= 0) close(root);
-    return copy >= 0 ? copy : root;
+    const int copy = copy_mount(mount_point);
+    return copy >= 0 ? copy : open_path(AT_FDCWD, mount_point, 0);
 }
 
 bool is_on(int descriptor, dev_t device) {

@@ -19,6 +19,9 @@ inline constexpr uint64_t kInside = RESOLVE_BENEATH | RESOLVE_NO_XDEV;
 // that waits for the mount would otherwise keep the device open for ever.
 bool separate_thread(const char* name, int kept = -1);
 
+// It holds a trigger (fuse/sync), so it outlives a killed client until a successor has answered it.
+inline constexpr char kTriggerThread[] = "lumeofs-sync";
+
 // With this file system group, root's calls are known as replays in any client of the mount.
 inline constexpr gid_t kReplayGroup = 4'294'921'286;
 // For this thread alone. Unlike another user, another group costs no capability.
@@ -27,7 +30,8 @@ bool use_group(gid_t group);
 // It follows no symbolic link.
 int open_path(int from, const std::string& path, uint64_t resolve, uint64_t flags = 0);
 // Root gets a copy of the mount, so that umount(8) does not find it busy.
-int open_root(const std::string& mount_point);
+int copy_mount(const std::string& mount_point);
+int open_root(const std::string& mount_point);  // of such a copy, or else of the mount
 // Wherever the kernel has it. Only root may.
 int open_node(int mount, uint64_t number, uint32_t generation, int flags = O_PATH | O_DIRECTORY);
 bool is_on(int descriptor, dev_t device);

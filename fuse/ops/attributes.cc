@@ -75,8 +75,10 @@ void set_attributes(
                 attrs.kill_suid = kill_suid;
                 const bool clears = attrs.size || attrs.uid || attrs.gid || attrs.kill_suid;
                 const auto caller = clears ? with_groups(*r) : r->caller();
-                s.vfs().setattr(
-                    caller, s.inode(ino), handle, attrs, done_with_attr(r, s.inode(ino), false));
+                auto done = done_with_attr(r, s.inode(ino), false);
+                // A truncation holds back the pages that a flush may wait for.
+                if (!attrs.size) done = s.sync().committed_if_late(std::move(done));
+                s.vfs().setattr(caller, s.inode(ino), handle, attrs, std::move(done));
             };
             if (r->facts().clear_suid || to_set != 0) return set(r->facts().clear_suid);
             // Nothing is set by chown(2) with -1, -1, or before a write that has taken capabilities
@@ -86,10 +88,18 @@ void set_attributes(
         });
 }
 
+void sync_file_system(fuse_req_t req) {
+    Session& s = session_of(req);
+    s.run(req, "syncfs", [&s](const RequestPtr& r) {
+        s.options().syncfs ? s.sync().run_barrier(r->caller(), done_status(r)) : r->ok();
+    });
+}
+
 // umount(8) takes the type from this answer, which says "fuse" and no more. Without an answer it
 // reads the table of mounts, and so finds our helper (mount-helper/umount.cc).
 void file_system_info(fuse_req_t req, fuse_ino_t ino) {
     Session& s = session_of(req);
+    if (s.raw().syncfs) return sync_file_system(req);
     s.run(req, "statfs", [=, &s](RequestPtr r) {
         const auto& caller = r->caller();
         if (command_of(caller.pid) == "umount") return r->error(Status(Errc::opnotsupp));
@@ -239,23 +249,27 @@ void accept_loss(Request& request, size_t size) {
     request.bytes(Bytes(text.begin(), text.end()));
 }
 
-Bytes figures_of(const client::Vfs& vfs) {
+Bytes figures_of(Session& session) {
+    const client::Vfs& vfs = session.vfs();
+    const Status& obstacle = session.sync().obstacle();
     const client::ClientStatus status = vfs.status();
     const auto explained = std::ranges::find_if(
         status.waiting, [](const client::OpStatus& op) { return !op.waits_for.empty(); });
     const std::string text =
         stats_json(vfs.requests())
-            .merge({{"dirty_bytes", status.dirty_bytes},
-                    {"changes_logged", status.changes_logged},
-                    {"changes_lost", status.changes_lost},
-                    {"fences", fences_json(status.fences, 0)},
-                    {"recovery_pending", status.recovery_pending},
-                    {"recalls_waited_out", status.recalls_waited_out},
-                    {"lease_valid", status.lease_valid},
-                    {"refusal", Json::unless_empty(status.refusal)},
-                    {"waiting", status.waiting.size()},
-                    {"waits_for",
-                     explained == status.waiting.end() ? Json() : Json(explained->waits_for)}})
+            .merge(
+                {{"dirty_bytes", status.dirty_bytes},
+                 {"changes_logged", status.changes_logged},
+                 {"changes_lost", status.changes_lost},
+                 {"fences", fences_json(status.fences, 0)},
+                 {"recovery_pending", status.recovery_pending},
+                 {"recalls_waited_out", status.recalls_waited_out},
+                 {"lease_valid", status.lease_valid},
+                 {"refusal", Json::unless_empty(status.refusal)},
+                 {"ignores_syncfs", obstacle.is_ok() ? Json() : Json(std::string(obstacle.text()))},
+                 {"waiting", status.waiting.size()},
+                 {"waits_for",
+                  explained == status.waiting.end() ? Json() : Json(explained->waits_for)}})
             .compact();
     return {text.begin(), text.end()};
 }
@@ -286,7 +300,7 @@ void get_xattr(fuse_req_t req, fuse_ino_t ino, const char* name, size_t size) {
         });
     }
     s.run_at(req, "getxattr", {ino}, [=, &s, name = std::string(name)](RequestPtr r) {
-        if (name == kStatsAttribute) return sized_answer(size)(*r, figures_of(s.vfs()));
+        if (name == kStatsAttribute) return sized_answer(size)(*r, figures_of(s));
         if (name == kAcceptLossAttribute) return accept_loss(*r, size);
         if (name == kSyncAttribute) {
             return s.vfs().sync_all(r->caller(), [=](const Status& status) {

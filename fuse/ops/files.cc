@@ -81,15 +81,18 @@ void write_file_data(
     Session& s = session_of(req);
     s.run(req, "write", [&](RequestPtr r) {
         // The file's flags as of now; none of them stand in the write of a mapped page.
-        const bool appends = (info->flags & O_APPEND) != 0;
-        s.vfs().write(r->caller(),
-                      info->fh,
-                      static_cast<uint64_t>(offset),
-                      s.take_write_data(*data),
-                      done_with<uint64_t>(r, [](Request& q, auto& count) { q.written(count); }),
-                      appends ? client::Append::yes : client::Append::no,
-                      sync_of(info->flags),
-                      way_of(s, *info));
+        auto write = [=, &s, info = *info, bytes = s.take_write_data(*data)]() mutable {
+            const bool must_commit = r->facts().leaves_changes && s.sync().is_late();
+            s.vfs().write(r->caller(),
+                          info.fh,
+                          static_cast<uint64_t>(offset),
+                          std::move(bytes),
+                          done_with<uint64_t>(r, [](Request& q, auto& count) { q.written(count); }),
+                          (info.flags & O_APPEND) != 0 ? client::Append::yes : client::Append::no,
+                          sync_of(info.flags | (must_commit ? O_DSYNC : 0)),
+                          way_of(s, info));
+        };
+        s.sync().admit(r->facts(), std::move(write));
     });
 }
 
@@ -123,14 +126,14 @@ void allocate_file(fuse_req_t req,
                    off_t length,
                    fuse_file_info* info) {
     Session& s = session_of(req);
-    s.run(req, "fallocate", [=, &s, handle = info->fh](RequestPtr r) {
+    s.run_at(req, "fallocate", {}, [=, &s, handle = info->fh](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().fallocate(caller,
                           handle,
                           static_cast<uint32_t>(mode),
                           static_cast<uint64_t>(offset),
                           static_cast<uint64_t>(length),
-                          done_status(r));
+                          s.sync().committed_if_late(done_status(r)));
     });
 }
 
@@ -162,16 +165,16 @@ void copy_range(fuse_req_t req,
                 size_t length,
                 int /*flags*/) {
     Session& s = session_of(req);
-    s.run(req, "copy_file_range", [=, &s, from_fh = from->fh, to_fh = to->fh](RequestPtr r) {
+    s.run_at(req, "copy_file_range", {}, [=, &s, from_fh = from->fh, to_fh = to->fh](RequestPtr r) {
         const auto& caller = r->caller();
-        s.vfs().copy_file_range(
-            caller,
-            from_fh,
-            static_cast<uint64_t>(from_offset),
-            to_fh,
-            static_cast<uint64_t>(to_offset),
-            std::min(length, kCopyMax),
-            done_with<uint64_t>(r, [](Request& q, auto& count) { q.written(count); }));
+        s.vfs().copy_file_range(caller,
+                                from_fh,
+                                static_cast<uint64_t>(from_offset),
+                                to_fh,
+                                static_cast<uint64_t>(to_offset),
+                                std::min(length, kCopyMax),
+                                s.sync().committed_if_late(done_with<uint64_t>(
+                                    r, [](Request& q, auto& count) { q.written(count); })));
     });
 }
 

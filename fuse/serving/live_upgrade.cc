@@ -136,6 +136,8 @@ void LiveUpgrade::drain() {
         awaited = "a request to finish";
     if (awaited.empty() && session_.has_walks()) awaited = "the kernel to follow a moved directory";
     if (awaited.empty() && session_.has_own_files()) awaited = "the kernel to write pages back";
+    // Last, since it needs a mount without changes. The successor may know no triggers.
+    if (awaited.empty() && !session_.sync().pause()) awaited = "a sync to finish";
     if (awaited.empty()) return hand_over();
     if (loop_.now() - phase_since_ < patience_) return;
     if (patience_ >= kLastDrain) return cancel("the mount kept waiting for " + awaited);
@@ -143,6 +145,7 @@ void LiveUpgrade::drain() {
     patience_ *= 2;
     enter(Phase::preparing);
     drain_.end_pause();
+    session_.sync().resume();
     serve_held();
 }
 
@@ -216,6 +219,7 @@ void LiveUpgrade::fail(const std::string& why) {
     const Answer answer = std::exchange(answer_, nullptr);
     end();
     drain_.cancel();
+    session_.sync().resume();
     if (session_.events()) session_.events()->resume();
     serve_held();
     if (answer) answer({{"error", why}});

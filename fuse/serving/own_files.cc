@@ -70,11 +70,6 @@ bool act_on(const Target& target, PageAction action) {
            sync_file_range(file.get(), 0, 0, kAll) == 0;
 }
 
-template <typename T>
-View bytes_of(const T& reply) {
-    return {reinterpret_cast<const uint8_t*>(&reply), sizeof reply};
-}
-
 }  // namespace
 
 void OwnFiles::act(InodeId ino, PageAction action, Done done) {
@@ -158,7 +153,12 @@ bool OwnFiles::answer(View request) {
         finish_if_released({ino(), PageAction::write_back});
         return true;
     }
-    if (!is_own(header.uid, header.gid, static_cast<pid_t>(header.pid))) return false;
+    return is_own(header.uid, header.gid, static_cast<pid_t>(header.pid)) && answer_own(request);
+}
+
+bool OwnFiles::answer_own(View request) {
+    const auto& header = *reinterpret_cast<const fuse_in_header*>(request.data());
+    const auto ino = [&] { return session_.inode(header.nodeid); };
     switch (header.opcode) {
         case FUSE_OPEN:
         case FUSE_OPENDIR: {

@@ -34,6 +34,8 @@ public:
 
     void act(InodeId ino, client::PageAction action, Done done);
     bool answer(View request);  // false: it is a program's
+    // For another thread of the client that opens the mount's root.
+    bool answer_own(View request);
     bool is_busy() const { return !calls_.empty(); }
     void end() { has_ended_ = true; }  // nothing is begun or reported any more
 

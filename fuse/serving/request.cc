@@ -181,6 +181,7 @@ void fill_info(Session& session, const client::Opened& opened, fuse_file_info* i
         session.vfs().reads_through_pages(opened.handle);
     }
     info->keep_cache = opened.keep_cache ? 1 : 0;
+    session.sync().opened(opened.handle, static_cast<uint32_t>(info->flags));
     if (client::CrashLedger* ledger = session.ledger()) ledger->opened(opened.handle);
 }
 

@@ -68,6 +68,7 @@ Session::~Session() {
     copies_->wait();
     inspector_.reset();
     events_.reset();
+    sync_.reset();
     telling_.reset();
     if (session_) fuse_session_destroy(session_);
 }
@@ -93,6 +94,9 @@ void Session::start_kernel_caches(Task done) {
 
 void Session::serve(const Task& usable) {
     const auto tested = std::make_shared<std::promise<void>>();
+    const Task test_ended = [tested, left = std::make_shared<int>(2)] {
+        if (--*left == 0) tested->set_value();
+    };
     const int device = fuse_session_fd(session_);
     const bool served = loop_.run_and_wait([&] {
         LFS_ASSERT(fcntl(device, F_SETFL, O_RDWR | O_NONBLOCK) == 0);
@@ -107,7 +111,10 @@ void Session::serve(const Task& usable) {
             [&](iovec* parts, int count) { write_reply(device, parts, count, this); });
         for (const client::HandleId handle : std::exchange(failed_writes_, {}))
             write_failed(handle);
-        for (Bytes& request : std::exchange(inherited_, {})) dispatch(request, true);
+        sync_->start(loop_, init_flags_, test_ended);
+        for (Bytes& request : std::exchange(inherited_, {})) {
+            if (!sync_->answer(request)) dispatch(request, true);
+        }
         loop_.watch(device, [this] { receive(); });
         const auto kubelet = std::make_shared<KubeletWaits>(vfs_, options_);
         unmount_timer_.repeat(kUnmountLook, [this, kubelet] {
@@ -117,12 +124,13 @@ void Session::serve(const Task& usable) {
             if (std::exchange(quiet_, true)) let_unmount();
         });
         receive();
-        start_kernel_caches([tested] { tested->set_value(); });
+        start_kernel_caches(test_ended);
     });
     if (!served) return;
-    // The trial is in the mount, and an unmount would find it busy.
+    // Both tests are in the mount, and an unmount would find it busy.
     tested->get_future().wait_for(kTrialPatience);
     usable();
+    loop_.run_and_wait([this] { sync_->log_obstacle(); });
     std::unique_lock lock(end_mutex_);
     end_changed_.wait(lock, [this] { return ended_; });
     lock.unlock();
@@ -131,6 +139,7 @@ void Session::serve(const Task& usable) {
         copies_->wait();
         unmount_timer_.stop();
         upgrade_.end();
+        sync_->end();
         groups_.reset();
         signalled_.clear();
         control_.reset();
@@ -220,7 +229,7 @@ bool Session::receive_one() {
     const std::span request(static_cast<uint8_t*>(received.mem), static_cast<size_t>(size));
     bulk_credit_ =
         request.size() >= kWriteOnWorkerMin ? kRequestsAfterWrite : std::max(bulk_credit_ - 1, 0);
-    if (telling_ && telling_->files.answer(request)) return true;
+    if (sync_->answer(request) || (telling_ && telling_->files.answer(request))) return true;
     if (!upgrade_.holds(request)) dispatch(request);
     if (!fuse_session_exited(session_)) return true;
     end();
@@ -287,6 +296,22 @@ std::vector<Bytes> Session::repeatable_requests() const {
     return requests;
 }
 
+void Session::named(const client::Attr& attr, const Place& place) {
+    known_nodes_.named(attr, place);
+    vfs_.set_kernel_node_bytes(known_nodes_.bytes());
+    vfs_.kernel_counts(attr.ino, 1);
+    if (ledger_ && S_ISDIR(attr.mode) && client::ViewNumbers::is_view(attr.ino))
+        ledger_->view_counted(attr.ino);
+}
+
+void Session::forgotten(fuse_ino_t number, uint64_t count) {
+    known_nodes_.forget(InodeId{number}, count);
+    vfs_.set_kernel_node_bytes(known_nodes_.bytes());
+    vfs_.kernel_counts(InodeId{number}, -static_cast<int64_t>(count));
+    if (ledger_ && client::ViewNumbers::is_view(InodeId{number}))
+        ledger_->view_counted(InodeId{number});
+}
+
 void Session::record(const Request& request) {
     using Effect = RawFacts::Effect;
     const RawFacts& facts = request.facts();
@@ -301,6 +326,7 @@ void Session::record(const Request& request) {
 
 void Session::release(client::HandleId handle) {
     if (control_) control_->closed(handle);
+    sync_->released(handle);
     vfs_.releasedir(handle);
     vfs_.release(handle, [](const Status&) {});
     if (ledger_) ledger_->closed(handle);

@@ -24,13 +24,13 @@
 #include <mutex>
 #include <string>
 
-#include "client/base/view_numbers.h"
 #include "fuse/callers/thread_inspector.h"
 #include "fuse/guard/shared_memory.h"
 #include "fuse/kernel/mount_options.h"
 #include "fuse/nodes/second_tries.h"
 #include "fuse/nodes/stale_retries.h"
 #include "fuse/serving/expiry_trial.h"
+#include "fuse/serving/kernel_sync.h"
 #include "fuse/serving/live_upgrade.h"
 #include "fuse/serving/moved_directories.h"
 #include "fuse/serving/own_files.h"
@@ -96,20 +96,8 @@ public:
     client::Vfs& vfs() { return vfs_; }
     KnownNodes& known_nodes() { return known_nodes_; }
     // The kernel has got the inode under this name, or has forgotten it so many times.
-    void named(const client::Attr& attr, const Place& place) {
-        known_nodes_.named(attr, place);
-        vfs_.set_kernel_node_bytes(known_nodes_.bytes());
-        vfs_.kernel_counts(attr.ino, 1);
-        if (ledger_ && S_ISDIR(attr.mode) && client::ViewNumbers::is_view(attr.ino))
-            ledger_->view_counted(attr.ino);
-    }
-    void forgotten(fuse_ino_t number, uint64_t count) {
-        known_nodes_.forget(InodeId{number}, count);
-        vfs_.set_kernel_node_bytes(known_nodes_.bytes());
-        vfs_.kernel_counts(InodeId{number}, -static_cast<int64_t>(count));
-        if (ledger_ && client::ViewNumbers::is_view(InodeId{number}))
-            ledger_->view_counted(InodeId{number});
-    }
+    void named(const client::Attr& attr, const Place& place);
+    void forgotten(fuse_ino_t number, uint64_t count);
     void note_attributes(InodeId node, const Result<client::Attr>& attr);  // of a GETATTR
     void release(client::HandleId handle);                                 // a file or directory
     client::CrashLedger* ledger() { return ledger_.get(); }  // null: no restart after a crash
@@ -118,6 +106,7 @@ public:
     GroupLookup* groups() { return groups_.get(); }          // likewise, or if no loss fences
     ThreadInspector& inspector() { return *inspector_; }
     LiveUpgrade& upgrade() { return upgrade_; }
+    KernelSync& sync() { return *sync_; }
     ReplayBarrier& barrier() { return barrier_; }
     ChangeEvents* events() { return events_.get(); }  // null without -o inotify
     void set_events(std::unique_ptr<ChangeEvents> events) { events_ = std::move(events); }
@@ -129,6 +118,7 @@ public:
     Notifier* notifier() { return telling_ ? &telling_->notifier : nullptr; }
     MovedDirectories* moved_directories() { return telling_ ? &telling_->moved : nullptr; }
     ExpiryTrial* expiry_trial() { return telling_ ? &telling_->expiry : nullptr; }
+    OwnFiles& own_files() { return telling_->files; }  // requires: opens_own_files()
     // Kernel number <-> inode: the root of the mount is number 1 there. A node may be a stand-in.
     InodeId node(fuse_ino_t number) const {
         return number == kFuseRoot ? vfs_.root() : InodeId{number};
@@ -147,14 +137,18 @@ public:
 
     // The same for a request that is about nodes, not about data. On the mount of a subdirectory it
     // is ESTALE if another mount has moved one of them out. `body` may run later, when the control
-    // group of the request's author is known. Its thread waits meanwhile, and so keeps its order.
+    // group of the request's author is known and KernelSync admits it. Its thread waits meanwhile,
+    // and so keeps its order.
     using Nodes = std::array<fuse_ino_t, 2>;  // 0: none
     template <typename F>
     void run_at(fuse_req_t req, const char* name, Nodes nodes, F body) {
         run(req, name, [&](RequestPtr request) {
-            if (!request->lacks_group_ && is_inside(nodes[0]) && is_inside(nodes[1]))
+            if (!request->lacks_group_ && is_inside(nodes[0]) && is_inside(nodes[1]) &&
+                sync_->admits(request->facts()))
                 return body(std::move(request));
-            prepare(request, nodes, [request, body = std::move(body)] { body(request); });
+            prepare(request, nodes, [this, request, body = std::move(body)] {
+                sync_->admit(request->facts(), [request, body] { body(request); });
+            });
         });
     }
 
@@ -285,6 +279,7 @@ private:
     bool serving_ = false;
     bool root_is_gone_ = false;
     std::unique_ptr<Telling> telling_;
+    std::optional<KernelSync> sync_{std::in_place, *this};
     std::unique_ptr<ControlChannel> control_;
     std::unique_ptr<GroupLookup> groups_;
     std::atomic<bool> stopping_{false};

@@ -78,6 +78,7 @@ void Session::restore(wire::SavedMountT& state) {
     is_successor_ = true;
     alive_at_ = state.client->alive_at_ns;
     upgrade_.inherit(state);
+    for (const auto& handle : state.client->handles) sync_->opened(handle->id, handle->flags);
     if (state.replays) state.replays->has_cursor &= options_.inotify;
     if (state.replays) barrier_.restore(*state.replays);
     follows_crash_ = !state.nodes;

@@ -111,7 +111,7 @@ ssize_t Session::write_reply(int fd, iovec* parts, int count, void* user) {
     const bool idmap = options.idmap && options.allow_other && !options.allow_root &&
                        (exported == nullptr || !exported->ids);
     self->init_flags_.add_to(
-        static_cast<fuse_init_out*>(parts[1].iov_base), parts[1].iov_len, idmap);
+        static_cast<fuse_init_out*>(parts[1].iov_base), parts[1].iov_len, idmap, options.syncfs);
     const auto* reply = static_cast<const uint8_t*>(parts[1].iov_base);
     self->init_reply_.assign(reply, reply + parts[1].iov_len);
     return send_reply(fd, parts, count);

@@ -8,6 +8,11 @@ foreach(series 6.1 6.12)
         tests/kernels/on-kernel ${series}
         tests/support/with-cluster --metads 1 --chunkds 1 tests/kernels/suite --ci)
 endforeach()
+foreach(series 6.1 6.12 newest)
+    lumeo_test(kernel_trigger_${series} system LONG kernels SECONDS 600 COMMAND
+        tests/kernels/on-kernel ${series}
+        tests/support/with-cluster --metads 1 --chunkds 1 tests/kernels/trigger-gate --guest)
+endforeach()
 set(modules loop dummy aesni_intel xts ecb algif_skcipher dm_crypt btrfs)
 list(TRANSFORM modules PREPEND --module=)
 lumeo_test(kernel_luks system LONG kernels SECONDS 400 COMMAND

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from lab import BUILD, sh, until
 
-MACROS = {"6.1": "FEIGN_6_1", "5.15": "FEIGN_5_15", "64k": "FEIGN_64K"}
+MACROS = {"6.1": "FEIGN_6_1", "5.15": "FEIGN_5_15", "7.4": "FEIGN_7_4", "64k": "FEIGN_64K"}
 AS_IN_CONTAINER = ["unshare", "--pid", "--fork", "--mount-proc", "--propagation", "unchanged"]
 
 
@@ -71,10 +71,10 @@ def mount(workplace, preload_for):
     sh(f"chmod 755 {top}/{name} && sync {top}/{name}")
     numbers, mounts = itertools.count(), []
 
-    def start(kernel, in_container=False, options="", preload=""):
+    def start(kernel, in_container=False, options="", preload="", wrapper=()):
         mounts.append(Mount(workplace / f"{name}-{next(numbers)}", f"{hosts}:/{name}",
                             f"{preload} {preload_for(kernel)}",
-                            AS_IN_CONTAINER if in_container else [], options))
+                            AS_IN_CONTAINER if in_container else wrapper, options))
         return mounts[-1]
 
     yield start

@@ -2,6 +2,7 @@
 // Preloaded into lumeofs-fuse, this takes the client down the code paths of another kernel. The
 // real kernel stays what it is. Compile it with one of these macros:
 //   FEIGN_6_1, FEIGN_5_15   the client receives the FUSE_INIT request of that release
+//   FEIGN_7_4               it is offered FUSE_SYNCFS, and gets one for each FUSE_FSYNCDIR
 //   FEIGN_64K               libfuse is told that pages have 64 KiB
 // The negotiation goes to stderr as one line: "FUSE_INIT", then a JSON object.
 #define _GNU_SOURCE
@@ -51,9 +52,23 @@ static void feign(struct init_request* request) {
     request->init.flags &= ~FUSE_INIT_EXT;
     request->init.flags2 = 0;
     request->header.len = kShortInitBytes;
+#elif defined(FEIGN_7_4)
+    request->init.minor = 47;
+    request->init.flags2 |= 1 << 12;
 #endif
     offer = *request;
 }
+
+#ifdef FEIGN_7_4
+ssize_t readv(int fd, const struct iovec* parts, int count) {
+    const ssize_t got = syscall(SYS_readv, fd, parts, count);
+    struct fuse_in_header* request = parts[0].iov_base;
+    if (got >= (ssize_t)sizeof *request && parts[0].iov_len >= sizeof *request &&
+        request->len == got && request->opcode == FUSE_FSYNCDIR)
+        request->opcode = FUSE_SYNCFS;
+    return got;
+}
+#endif
 
 ssize_t read(int fd, void* into, size_t size) {
     const ssize_t got = syscall(SYS_read, fd, into, size);

@@ -71,6 +71,29 @@ struct JournaledDevice : Device {
 
 }  // namespace
 
+TEST_CASE("FUSE_SYNCFS is requested only if it is offered and wanted") {
+    constexpr uint32_t kBit = 1U << 12;
+    const auto agrees = [](uint32_t minor, uint32_t offered, bool is_wanted) {
+        InitRequest request;
+        request.init.minor = minor;
+        request.init.flags = FUSE_INIT_EXT;
+        request.init.flags2 = offered;
+        InitFlags first, successor;
+        first.offered(request.header, sizeof request);
+        fuse_init_out reply = {};
+        first.add_to(&reply, sizeof reply, false, is_wanted);
+        successor.offered(request.header, sizeof request);
+        successor.agreed(bytes_of(reply));
+        CHECK(successor.sends_syncfs() == first.sends_syncfs());
+        CHECK((reply.flags2 == kBit) == first.sends_syncfs());
+        return first.sends_syncfs();
+    };
+    CHECK(agrees(47, kBit, true));
+    CHECK_FALSE(agrees(47, kBit, false));
+    CHECK_FALSE(agrees(47, kBit >> 1, true));
+    CHECK_FALSE(agrees(46, kBit, true));
+}
+
 TEST_CASE("the journal holds exactly the unanswered requests, oldest first") {
     JournaledDevice device;
     Prng random(1);
