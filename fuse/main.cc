@@ -510,6 +510,7 @@ int run(MountOptions options, GuardLink& guard, GuardPacket& start) {
     const Status closed = started.is_ok() ? Status() : stop_client(loop, *vfs, kFailedPatience);
     if (!closed.is_ok())
         LFS_LOG(warn, "the session could not be closed immediately: {}", closed.to_string());
+    loop.run_and_wait([&] { session.end_ledger(); });
     loop.run_and_wait([&] { vfs.reset(); });
     loop.stop();
     return started.is_ok() ? status : fail_to_mount(guard, started);

@@ -185,6 +185,11 @@ int ClientProcess::await_exit() {
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
+bool ClientProcess::has_exited() const {
+    if (status_) return WIFEXITED(*status_);
+    return life_.fatal_signal() == 0 && !WIFSIGNALED(status_of_main_thread(pid_));
+}
+
 bool ClientProcess::was_killed() const {
     if (!status_) return life_.fatal_signal() == 0;
     return WIFSIGNALED(*status_) && WTERMSIG(*status_) == SIGKILL;

@@ -44,6 +44,7 @@ public:
     void await_end();
     // Requires: it waits for no FUSE request. As a shell reports it: 128 plus a signal number.
     int await_exit();
+    bool has_exited() const;  // by itself
     bool was_killed() const;
     std::string cause_of_end() const;  // "exited with status 1"
 

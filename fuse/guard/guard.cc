@@ -197,8 +197,10 @@ void Guard::on_client(GuardPacket packet) {
         link.send(Kind::done);
     } else if (kind == Kind::serving) {
         if (standbys_ != nullptr) publish(client_, packet);
+        const bool continues_stop = is_stopping_ && serving_;
         serving_ = std::move(packet);
         link.send(Kind::done);
+        if (continues_stop) client_.signal(SIGTERM);
     } else if (kind == Kind::stopping) {
         is_stopping_ = true;
         cancel_upgrade("the mount is being stopped");
@@ -307,10 +309,14 @@ void Guard::cancel_upgrade(const std::string& why) {
 
 bool Guard::restart() {
     cancel_upgrade("");
-    if (is_stopping_ || !serving_ || !serving_->fds[kStateSlot] || connection_->is_closed())
-        return false;
+    if (!serving_ || !serving_->fds[kStateSlot]) return false;
+    is_stopping_ |= connection_->is_closed();
+    if (is_stopping_ && standbys_ != nullptr) return false;  // the driver has awaited its changes
     const Nanos age = client_.age();
     client_.await_end();
+    if (is_stopping_ && client_.has_exited()) return false;
+    // The successor then only writes back. The connection's number may be another mount's by now.
+    if (connection_->is_closed()) connection_->close_device();
     const bool is_early = age < (client_.was_killed() ? kEarlyKill : kEarlyCrash);
     early_crashes_ = is_early ? early_crashes_ + 1 : 0;
     if (early_crashes_ == kEarlyCrashesMax) return false;

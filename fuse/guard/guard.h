@@ -2,11 +2,12 @@
 // The guard: the process that lumeofs-fuse starts as. It owns the kernel's connection, and runs the
 // client as its child, so a service manager or container sees one process for the mount's life.
 //
-// It passes signals on, restarts a crashed client, and decides a live upgrade: each `upgrade` gets
-// one verdict, `replaced` or `failed`, and the latter only once the successor is dead (U2). If it
-// gives up it aborts the connection, since a dead client's threads may wait in the kernel, and all
-// programs on the mount with them. If the guard itself is killed, the client does that, writes back
-// and exits. A shared mount outlives its guard instead (shared_guard.h).
+// It passes signals on, restarts a crashed client, also during its stop, and decides a live
+// upgrade: each `upgrade` gets one verdict, `replaced` or `failed`, and the latter only once the
+// successor is dead (U2). If it gives up it aborts the connection, since a dead client's threads
+// may wait in the kernel, and all programs on the mount with them. If the guard itself is killed,
+// the client does that, writes back and exits. A shared mount outlives its guard instead
+// (shared_guard.h).
 // single-thread.
 #pragma once
 

@@ -64,6 +64,7 @@ Session::Telling::Telling(RealLoop& loop, Session& session, dev_t device)
       files(loop, session) {}
 
 Session::~Session() {
+    if (ledger_) loop_.run_and_wait([this] { end_ledger(); });
     control_.reset();
     copies_->wait();
     inspector_.reset();
@@ -93,6 +94,7 @@ void Session::start_kernel_caches(Task done) {
 }
 
 void Session::serve(const Task& usable) {
+    if (!session_) return;
     const auto tested = std::make_shared<std::promise<void>>();
     const Task test_ended = [tested, left = std::make_shared<int>(2)] {
         if (--*left == 0) tested->set_value();
@@ -144,8 +146,6 @@ void Session::serve(const Task& usable) {
         signalled_.clear();
         control_.reset();
         if (events_) events_->end();
-        barrier_.set_ledger(nullptr);
-        ledger_.reset();
         if (!telling_) return;
         telling_->files.end();
         telling_->expiry.end();

@@ -70,10 +70,11 @@ public:
     Status mount();  // through the guard
     void unmount();  // without a guard, it only ends the connection
     // Takes the kernel's connection out of a packet of the guard, and answers or replays its INIT.
+    // After a crash there may be none any more. The session has then stopped.
     Status connect(GuardPacket& packet);
     void abort();  // the connection; thread-safe
 
-    // --- session_ledger.cc; all but the two restores are for the main thread
+    // --- session_ledger.cc; the first three are for the main thread
     // Reads the ledger of a crashed client, and takes over its unanswered requests.
     Result<wire::SavedMountT> recover(OwnedFd ledger);
     // From now on the guard restarts this client, and no predecessor continues. False: it has died.
@@ -82,6 +83,7 @@ public:
     // Before StateTransfer::resume(), which `restore_journal` follows.
     void restore(wire::SavedMountT& state);
     void restore_journal();
+    void end_ledger();  // before the Vfs or the loop ends; a crash during the stop still needs it
     bool replays_journal() const { return replays_journal_; }
     dev_t device() const { return device_; }
     bool is_successor() const { return is_successor_; }

@@ -63,6 +63,7 @@ Result<wire::SavedMountT> Session::recover(OwnedFd ledger) {
     wire::SavedMountT state;
     state.client = std::make_unique<wire::SavedClientT>(std::move(saved));
     client::CrashLedger::read_generations(layout.records(memory), &state);
+    if (!session_) return state;  // its requests have ended with the mount
     if (!init_flags_.resends()) {
         LFS_ASSIGN(std::vector<Bytes> requests,
                    RequestJournal::read(memory.bytes(), layout.large_requests(memory)));
@@ -149,6 +150,11 @@ void Session::start_ledger() {
     known_nodes_.generations().watch([this](InodeId ino, uint32_t generation) {
         if (ledger_) ledger_->note_generation(ino, generation);
     });
+}
+
+void Session::end_ledger() {
+    barrier_.set_ledger(nullptr);
+    ledger_.reset();
 }
 
 bool Session::announce() {

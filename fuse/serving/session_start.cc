@@ -41,12 +41,20 @@ void Session::unmount() {
 }
 
 Status Session::connect(GuardPacket& packet) {
-    if (!packet.fds[kDeviceSlot]) return {Errc::io, "the guard process has sent no connection"};
+    init_request_ = packet.message.init_request;
+    init_reply_ = packet.message.init_reply;
+    if (!packet.fds[kDeviceSlot]) {
+        if (packet.message.kind != GuardLink::Kind::start_after_crash)
+            return {Errc::io, "the guard process has sent no connection"};
+        // The mount has ended. These flags decide the layout of the ledger's file.
+        init_flags_.offered(*reinterpret_cast<const fuse_in_header*>(init_request_.data()),
+                            init_request_.size());
+        stop();
+        return {};
+    }
     device_ = static_cast<dev_t>(packet.message.number);
     abort_file_ = std::move(packet.fds[kAbortSlot]);
     lifeline_ = std::move(packet.fds[kLifelineSlot]);
-    init_request_ = packet.message.init_request;
-    init_reply_ = packet.message.init_reply;
     LFS_ASSIGN(session_, new_libfuse_session(options_, operations(), this));
     fuse_custom_io io = {};  // libfuse copies it; newer releases have more members
     io.writev = write_reply;

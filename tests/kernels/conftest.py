@@ -79,7 +79,8 @@ def mount(workplace, preload_for):
 
     yield start
     for one in mounts:
-        one.await_trial()
-        sh(f"umount {one.path}")
+        if one.process.poll() is None:
+            one.await_trial()
+            sh(f"umount {one.path}")
         print(one.log.read_text())
     assert [one.process.wait(120) for one in mounts] == [0] * len(mounts)

@@ -2,6 +2,7 @@
 """Requests that a killed client had read get their replies, also if the kernel cannot resend."""
 import concurrent.futures
 import contextlib
+import ctypes
 import errno
 import fcntl
 import json
@@ -18,6 +19,7 @@ from journals import kill_plainly, kill_with_damaged_journal
 from lab import BUILD, sh, until
 
 CONTENT = b"c" * 8192
+MNT_FORCE_AND_DETACH = 3
 with_each_kill = pytest.mark.parametrize("kill", [kill_plainly, kill_with_damaged_journal])
 
 
@@ -35,15 +37,39 @@ def await_earlier_requests(client):
     os.getxattr(client.path, "system.lumeofs.stats")
 
 
-def crash(client, kill=kill_plainly):
-    restarts = client.log.read_text().count("and is restarted")
+def children_of(client):
+    children = []
     for stat in Path("/proc").glob("[0-9]*/stat"):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
             if int(stat.read_bytes().rsplit(b")", 1)[1].split()[1]) == client.process.pid:
-                kill(int(stat.parent.name))
+                children.append(int(stat.parent.name))
+    return children
+
+
+def kill_client(client, kill=kill_plainly):
+    restarts = client.log.read_text().count("and is restarted")
+    for child in children_of(client):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            kill(child)
     until(lambda: client.process.poll() is not None or
           client.log.read_text().count("and is restarted") > restarts)
+
+
+def crash(client, kill=kill_plainly):
+    kill_client(client, kill)
     await_earlier_requests(client)
+
+
+def watches_device(client):
+    """False once the client has stopped serving."""
+    fds = Path(f"/proc/{children_of(client)[0]}/fd")
+    devices, watched = set(), set()
+    for fd in fds.iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            if os.readlink(fd) == "/dev/fuse":
+                devices.add(fd.name)
+            watched.update(re.findall(r"tfd: +(\d+)", (fds / "../fdinfo" / fd.name).read_text()))
+    return bool(devices & watched)
 
 
 def blocked(client, call, *arguments):
@@ -162,6 +188,27 @@ def test_a_write_that_the_restart_fails_reports_the_loss(mount, kernel):
         os.close(file)
     os.rename(client.path / "old", client.path / "moved")
     sh(f"{BUILD}/bin/lumeofs sync {client.path}", "were lost", 1)
+
+
+@pytest.mark.parametrize("kernel", ["running", "6.1"])
+@pytest.mark.parametrize("stop", ["SIGTERM", "umount -f"])
+def test_a_crash_during_a_stop_loses_nothing(mount, kernel, stop):
+    client = mount(kernel)
+    metad = int(Path(os.environ["STATE"], "metad1.pid").read_text().split()[0])
+    file = open_synced(client.path / "file")
+    with stopped(metad):
+        file.write(CONTENT)
+        if stop == "SIGTERM":
+            client.process.terminate()
+        else:
+            assert ctypes.CDLL(None).umount2(bytes(client.path), MNT_FORCE_AND_DETACH) == 0
+        until(lambda: not watches_device(client))
+        kill_client(client)
+    assert client.process.wait(170) == 0
+    with contextlib.suppress(OSError):
+        file.close()
+    assert str(client.path) not in Path("/proc/self/mountinfo").read_text()
+    assert (mount(kernel).path / "file").read_bytes() == 2 * CONTENT
 
 
 @pytest.fixture(scope="session")
