@@ -24,8 +24,8 @@ def figures(client):
     return json.loads(os.getxattr(client.path, "system.lumeofs.stats"))
 
 
-def metad_stopped():
-    return stopped(int(Path(os.environ["STATE"], "metad1.pid").read_text().split()[0]))
+def chunkd_stopped():
+    return stopped(int(Path(os.environ["STATE"], "chunkd1.pid").read_text().split()[0]))
 
 
 def in_thread(call, *arguments):
@@ -42,7 +42,7 @@ def open_leased(client):
 
 def assert_waits(client, file, call, meanwhile=lambda: None):
     file.write(DATA)  # for the lease
-    with metad_stopped():
+    with chunkd_stopped():
         in_thread(file.write, DATA).result(20)
         waiter = in_thread(call)
         until(lambda: figures(client)["waiting"])
@@ -64,7 +64,7 @@ def has_private_directories(path):
 
 @pytest.fixture(autouse=True)
 def recovered_cluster():
-    """After a stop of the metad, no mount has private directories until it hears of a chunkd."""
+    """After an outage, no mount has private directories until the leader hears of a chunkd."""
     until(lambda: has_private_directories(os.environ["MOUNT"]))
 
 
@@ -96,7 +96,7 @@ def test_the_kernels_own_request_runs_the_barrier(mount):
 @pytest.mark.parametrize("kernel", ["running"])
 def test_with_nosyncfs_it_does_not_wait(mount, kernel):
     client = mount(kernel, options="nosyncfs")
-    with open_leased(client) as file, metad_stopped():
+    with open_leased(client) as file, chunkd_stopped():
         file.write(DATA)
         assert in_thread(LIBC.syncfs, file.fileno()).result(170) == 0
     assert "nosyncfs" in figures(client)["ignores_syncfs"]
@@ -136,7 +136,7 @@ def test_stores_into_a_mapping_are_synced(mount, kernel):
     client = mount(kernel)
     with open_leased(client) as file, mmap.mmap(file.fileno(), 0) as mapping:
         mapping[0] = ord("m")
-        with metad_stopped():
+        with chunkd_stopped():
             waiter = in_thread(LIBC.syncfs, file.fileno())
             until(lambda: figures(client)["waiting"])
             assert not waiter.done()
@@ -147,7 +147,7 @@ def test_stores_into_a_mapping_are_synced(mount, kernel):
 def test_syncfs_leaves_a_loss_for_lumeofs_sync_to_report(mount, kernel):
     client = mount(kernel, options="on_loss=continue")
     file = open_leased(client)
-    with metad_stopped():
+    with chunkd_stopped():
         file.write(DATA)
         crash(client, kill_with_damaged_journal)
     LIBC.syncfs(file.fileno())
