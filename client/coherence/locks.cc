@@ -49,6 +49,19 @@ void Locks::File::remember(const Lock& change) {
     if (changes) changes->push_back(change);
 }
 
+bool Locks::File::overtakes_waiter(const Lock& lock, uint64_t number) const {
+    const auto conflicts = [&](const auto& one) { return one.second.lock.conflicts(lock); };
+    return std::any_of(asked.begin(), asked.lower_bound(number), conflicts) &&
+           !held.has_owner(lock);
+}
+
+bool Locks::File::waits_for(const std::function<bool(uint64_t)>& is_meant) const {
+    return std::ranges::any_of(asked, [&](const auto& one) {
+        return one.second.wish == LockWish::wait &&
+               std::ranges::any_of(held.obstacles(one.second.lock), is_meant, &Lock::owner);
+    });
+}
+
 const LockSet& Locks::held(InodeId ino) const {
     static const LockSet none;
     return tracks(ino) ? files_.at(ino).held : none;
@@ -76,6 +89,13 @@ void Locks::ask(const Caller& caller, InodeId ino, Lock lock, LockWish wish, Don
         if (waits(wish)) wish = LockWish::wait_blindly;
     } else if (const Lock* obstacle = file.held.find_obstacle(lock); obstacle && !waits(wish)) {
         return wish == LockWish::test ? done(file.held.whole(*obstacle)) : done(Errc::again);
+    }
+    if (wish == LockWish::wait) {
+        const bool is_free = file.lease != 0 && meta_.lease_valid() &&
+                             !file.held.find_obstacle(lock) &&
+                             !file.overtakes_waiter(lock, UINT64_MAX);
+        if (!is_free) declare_waits_for(lock.owner);
+        waiting_owners_.insert(lock.owner);
     }
     if (waits(wish) && caller.op != 0) waiting_[caller.op] = ino;
     file.asked[++last_number_] = {caller, lock, wish, std::move(done), loop_.now()};
@@ -161,11 +181,34 @@ void Locks::end_lease(File& file) {
 void Locks::decide_here(InodeId ino, File& file) {
     file.changed = false;
     confirm(file, UINT64_MAX);
-    while (!file.asked.empty() && meta_.lease_valid()) {
-        const auto& [number, asked] = *file.asked.begin();
+    for (auto next = file.asked.begin(); next != file.asked.end() && meta_.lease_valid();) {
+        const auto& [number, asked] = *next++;
         const Lock* obstacle = file.held.find_obstacle(asked.lock);
-        if (obstacle && waits(asked.wish)) return end_lease(file);
+        if (obstacle && waits(asked.wish)) continue;
+        // Only the leader lets an earlier waiter go first.
+        if (waits(asked.wish) && file.overtakes_waiter(asked.lock, number)) return end_lease(file);
+        const bool frees = !obstacle && file.held.weakens(asked.lock);
         settle(ino, number, obstacle ? Errc::again : Errc::ok, obstacle ? *obstacle : Lock());
+        if (frees) next = file.asked.begin();
+    }
+    if (file.asked.empty()) return void(local_waits_.erase(ino));
+    local_waits_.insert(ino);
+    const auto is_waiting = [this](uint64_t owner) { return waiting_owners_.contains(owner); };
+    if (meta_.lease_valid() && file.waits_for(is_waiting)) end_lease(file);
+}
+
+// The owner is about to wait. The leader hears of the earlier waits first, because the request
+// that closes a cycle is the one to fail.
+void Locks::declare_waits_for(uint64_t owner) {
+    for (const InodeId ino : std::exchange(local_waits_, {})) {
+        const auto file = files_.find(ino);
+        if (file == files_.end() || file->second.lease == 0) continue;
+        if (!file->second.waits_for([owner](uint64_t holder) { return holder == owner; })) {
+            local_waits_.insert(ino);
+            continue;
+        }
+        end_lease(file->second);
+        advance(ino);
     }
 }
 
@@ -245,6 +288,7 @@ void Locks::settle(InodeId ino, uint64_t number, Errc verdict, const Lock& obsta
     auto node = file.asked.extract(number);
     if (!node) return;
     Asked& asked = node.mapped();
+    if (asked.wish == LockWish::wait) waiting_owners_.erase(waiting_owners_.find(asked.lock.owner));
     if (verdict == Errc::deadlk && asked.caller.waits() && options_.waits_as_process &&
         !options_.waits_as_process(asked.caller.pid)) {
         asked.wish = LockWish::wait_blindly;

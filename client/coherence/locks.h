@@ -2,8 +2,9 @@
 // Locks: those of the programs on this mount. metad/sessions/lock_service.h tells the
 // protocol.
 //
-// Under the lock lease of a file all is decided here, without a message. A program that has to wait
-// ends the lease, so that the leader sees every circle. Without it each change is declared, one
+// Under the lock lease of a file all is decided here, without a message. Programs also wait here,
+// for holders that wait for nothing themselves: such a wait is part of no deadlock. Any other wait
+// ends the lease, so that the leader sees every cycle. Without it each change is declared, one
 // declaration of a file at a time. Less counts here at once, and more when the leader has said yes.
 //
 // A lock goes with the handle that it was taken through, not only with its owner: the kernel says
@@ -92,6 +93,9 @@ private:
         Nanos closing_until = 0;
 
         void remember(const Lock& change);
+        bool overtakes_waiter(const Lock& lock, uint64_t number) const;
+        // A request that can be part of a deadlock waits for a lock of such an owner.
+        bool waits_for(const std::function<bool(uint64_t owner)>& is_meant) const;
     };
 
     void set(InodeId ino, const Lock& lock);
@@ -101,6 +105,7 @@ private:
     void changed(InodeId ino, const Task& told = {});
     void advance(InodeId ino);
     void decide_here(InodeId ino, File& file);
+    void declare_waits_for(uint64_t owner);
     wire::LocksT declaration(InodeId ino, const File& file) const;
     void on_answer(InodeId ino, uint64_t serial, const MetaAnswer& answer);
     void settle(InodeId ino, uint64_t number, Errc verdict, const Lock& obstacle = {});
@@ -119,6 +124,9 @@ private:
     const ClientOptions& options_;
     std::map<InodeId, File> files_;
     std::map<OpId, InodeId> waiting_;
+    std::multiset<uint64_t> waiting_owners_;  // of all requests with LockWish::wait
+    std::set<InodeId>
+        local_waits_;           // all files with a wait under their lease, and some that had one
     uint64_t last_number_ = 0;  // of requests and declarations
     uint64_t attached_at_ = 0;  // that number
     uint64_t void_grants_ = 0;

@@ -255,7 +255,7 @@ std::optional<Errc> LockService::judge(const File& file, Round& round, Request& 
                                                                : std::nullopt;
 }
 
-// All who wait do so here: a client gives up its lock lease for that.
+// Each wait for a waiting holder is known here: a client gives up its lock lease for that.
 bool LockService::closes_circle(const Request& newest, int64_t* steps) const {
     using LockOwner = std::pair<SessionId, uint64_t>;
     using Wait = std::pair<const File*, const Lock*>;

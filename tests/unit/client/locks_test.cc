@@ -349,6 +349,69 @@ TEST_CASE("a circle is seen also if a part of it lies in a file of one mount") {
     CHECK(elsewhere.set(LockType::write, LockWish::wait, 0, 0) == Errc::deadlk);
 }
 
+TEST_CASE("programs of the only opener wait for each other in order, without a message") {
+    TwoMounts t;
+    std::array all{Program(t.a, t.ino, 1), Program(t.a, t.ino, 2), Program(t.a, t.ino, 3)};
+    const uint64_t before = t.cluster.traffic.to_metads();
+    std::array<Answer, 3> turns;
+    for (size_t i = 0; i < 3; ++i) turns[i] = all[i].ask(LockType::write, LockWish::wait);
+    for (size_t turn = 0; turn < 30; ++turn) {
+        t.cluster.run_for(kMillisecond);
+        for (size_t i = 0; i < 3; ++i) REQUIRE(turns[i]->has_value() == (i == turn % 3));
+        REQUIRE(all[turn % 3].set(LockType::none) == Errc::ok);
+        turns[turn % 3] = all[turn % 3].ask(LockType::write, LockWish::wait);
+    }
+    CHECK(t.cluster.traffic.to_metads() == before);
+    SUBCASE("another mount joins the queue") {}
+    SUBCASE("under the next leader") { t.cluster.change_leader(); }
+    Program elsewhere(t.b, t.ino, 4);
+    CHECK(elsewhere.set(LockType::read) == Errc::again);
+    REQUIRE(all[0].set(LockType::none) == Errc::ok);
+    t.cluster.run_for(kSecond);
+    CHECK(turns[1]->has_value());
+    CHECK_FALSE(turns[2]->has_value());
+}
+
+TEST_CASE("among the programs of the only opener, the wait that closes a cycle fails") {
+    TwoMounts t;
+    InodeId second = t.ino;
+    SUBCASE("in one file") {}
+    SUBCASE("in two files") { second = t.a.written("second", {1}); }
+    Program p(t.a, t.ino, 1), q(t.a, t.ino, 2), p_second(t.a, second, 1), q_second(t.a, second, 2);
+    REQUIRE(p.set(LockType::write, LockWish::once, 0, 0) == Errc::ok);
+    REQUIRE(q_second.set(LockType::write, LockWish::once, 1, 1) == Errc::ok);
+    const Answer first = p_second.ask(LockType::write, LockWish::wait, 1, 1);
+    t.cluster.run_for(10 * kMillisecond);
+    CHECK(q.set(LockType::write, LockWish::wait, 0, 0) == Errc::deadlk);
+    REQUIRE_FALSE(first->has_value());
+    REQUIRE(q_second.set(LockType::none) == Errc::ok);
+    t.cluster.run_for(kSecond);
+    CHECK(first->value().is_ok());
+}
+
+TEST_CASE("among the programs of the only opener, a reader yields to a waiting writer") {
+    TwoMounts t;
+    Program p(t.a, t.ino, 1), q(t.a, t.ino, 2), r(t.a, t.ino, 3);
+    REQUIRE(p.set(LockType::read) == Errc::ok);
+    const Answer writer = q.ask(LockType::write, LockWish::wait);
+    const Answer reader = r.ask(LockType::read, LockWish::wait);
+    t.cluster.run_for(100 * kMillisecond);
+    REQUIRE(p.set(LockType::none) == Errc::ok);
+    t.cluster.run_for(100 * kMillisecond);
+    CHECK(writer->has_value());
+    CHECK_FALSE(reader->has_value());
+}
+
+TEST_CASE("a waiter that weakens its own lock lets an earlier one pass") {
+    TwoMounts t;
+    Program p(t.a, t.ino, 1), q(t.a, t.ino, 2);
+    REQUIRE(p.set(LockType::write) == Errc::ok);
+    const Answer reader = q.ask(LockType::read, LockWish::wait);
+    REQUIRE(p.set(LockType::read, LockWish::wait) == Errc::ok);
+    t.cluster.run_for(kMillisecond);
+    CHECK(reader->has_value());
+}
+
 TEST_CASE("waiters have their turns in order, and courtesy closes no circle") {
     TwoMounts t;
     Program p(t.a, t.ino, 1), q(t.b, t.ino, 2), r(t.a, t.ino, 3);
