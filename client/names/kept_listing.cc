@@ -31,16 +31,43 @@ void KeptListing::keep(const wire::MetaReplyT& page, uint64_t cookie) {
     const uint64_t last = names_.empty() ? 0 : names_.back().cookie;
     if (version_ != page.attr->version || cookie > last || at_end_) return;
     for (const auto& from : page.entries) {
-        if (from->cookie <= last) continue;
-        const InodeId ino{from->ino};
-        const uint64_t its = planted_bug("client.own_cookies") ? names_.size() + 1 : from->cookie;
-        names_.push_back({from->name, ino, its, from->type});
-        name_bytes_ += name_heap_bytes(from->name);
-        if (from->type == S_IFDIR >> 12)
-            next_subdirectory_[std::exchange(last_subdirectory_, ino)] = ino;
+        if (from->cookie > last) append(*from);
     }
     at_end_ = page.at_end;
     if (at_end_) names_.shrink_to_fit();
+}
+
+void KeptListing::append(const wire::DirEntryT& entry) {
+    const InodeId ino{entry.ino};
+    const uint64_t cookie = planted_bug("client.own_cookies") ? names_.size() + 1 : entry.cookie;
+    if (!index_.empty()) index_.emplace(hash_of_name(entry.name), names_.size());
+    names_.push_back({entry.name, ino, cookie, entry.type});
+    name_bytes_ += name_heap_bytes(entry.name);
+    if (entry.type == S_IFDIR >> 12)
+        next_subdirectory_[std::exchange(last_subdirectory_, ino)] = ino;
+}
+
+bool KeptListing::may_catch_up() const {
+    return at_end_ && last_cookie_ != 0 && !has_logged_edits_ &&
+           names_.size() - removed_ > kNamesAtOnce && names_.size() <= kFollowedMax;
+}
+
+// The answer to a later request may have come first.
+bool KeptListing::catch_up(const wire::MetaReplyT& page) {
+    if (!page.cacheable || !page.at_end || !page.attr) return false;
+    if (page.attr->version <= version_) return true;
+    const auto is_new = [this](const auto& entry) { return entry->cookie > last_cookie_; };
+    const auto added = static_cast<uint64_t>(std::ranges::count_if(page.entries, is_new));
+    if (page.attr->version != *version_ + added || page.changes != last_cookie_ + added)
+        return false;
+    for (const auto& entry : page.entries) {
+        if (!is_new(entry)) continue;
+        if (find(entry->name)) return false;
+        append(*entry);
+    }
+    version_ = page.attr->version;
+    last_cookie_ = page.changes;
+    return true;
 }
 
 bool KeptListing::is_current(const Attr& dir) const {
@@ -67,6 +94,7 @@ void KeptListing::follow(const Edit& edit, uint64_t version, InodeId parent) {
         if (target == source) source = nullptr;
     }
     if (source) remove(*source);
+    has_logged_edits_ |= edit.is_logged;
     version_ = version;
     parent_ = parent;
 }

@@ -8,6 +8,12 @@
 // A complete listing follows this mount's own changes, one version at a time, and assigns cookies
 // as apply does: a replaced entry keeps its own, a rename within the directory keeps that of the
 // old name, and any other new name gets the next one.
+//
+// It also catches up with the additions of other mounts. An addition raises the directory's version
+// and its last cookie by one, and any other change only the version. If both have risen by the
+// number of entries behind the old last cookie, nothing else has happened. A whiteout takes a
+// cookie too, but repeats a name. A mirror changes many names in one version, so the leader of a
+// site with a mirror does not set MetaReply.cacheable.
 // single-thread: the loop.
 #pragma once
 
@@ -57,6 +63,12 @@ public:
     // Such cookies are certain only after their commit: a replay may assign others.
     bool has_logged_cookies() const { return has_logged_cookies_; }
 
+    // It is complete and long, and has only what the leader has committed.
+    bool may_catch_up() const;
+    uint64_t last_cookie() const { return last_cookie_; }
+    // `page` follows last_cookie(). False: there were other changes, and the listing is useless.
+    bool catch_up(const wire::MetaReplyT& page);
+
     // Some of the names behind the cookie, up to the first that fails the filter; nullopt: none.
     std::optional<ListedNames> behind(uint64_t cookie, const Filter& filter) const;
     // Advances the cookie over the entries that pass the filter; nullopt: to the directory's end.
@@ -72,6 +84,7 @@ private:
         uint8_t type = 0;
     };
 
+    void append(const wire::DirEntryT& entry);
     Name* find(std::string_view name);  // or null
     void set_name(Name& entry, std::string_view name);
     void remove(Name& entry);
@@ -81,6 +94,7 @@ private:
     uint64_t last_cookie_ = 0;
     bool at_end_ = false;
     bool has_logged_cookies_ = false;
+    bool has_logged_edits_ = false;
     std::vector<Name> names_;
     size_t removed_ = 0;  // among them
     // Positions in `names_` by the hash of the name. It is empty until find() needs it.

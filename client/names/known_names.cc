@@ -128,6 +128,22 @@ void KnownNames::list(const Caller& caller, const wire::ReadDirT& op, MetaDone d
     ask(caller, op, learn, std::move(done));
 }
 
+// Attributes need the leader's page anyway.
+bool KnownNames::list_additions(const Caller& caller, const wire::ReadDirT& op, ListedDone done) {
+    const InodeId dir{op.ino};
+    const KeptListing* recalled = cache_.recalled_listing(dir);
+    if (!recalled || op.plus || !counts(caller)) return false;
+    wire::ReadDirT rest = op;
+    rest.cookie = recalled->last_cookie();
+    rest.max_bytes = kMaxReaddirBytes;
+    meta_.query(caller, rest, [=, this, epoch = cache_.epoch()](const MetaAnswer& answer) {
+        if (answer.status.is_ok()) cache_.learn(answer.reply, epoch);
+        const bool may_keep = epoch == cache_.epoch() && log_.position_of(dir) == 0;
+        done(cache_.catch_up(dir, answer.reply, op.cookie, may_keep));
+    });
+    return true;
+}
+
 // With changes in the log, the attributes of the answer are newer than its names.
 void KnownNames::keep_listing(const MetaAnswer& page, uint64_t cookie) {
     const InodeId dir{page.reply.attr ? page.reply.attr->ino : 0};

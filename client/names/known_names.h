@@ -70,6 +70,10 @@ public:
     void lookup(const Caller& caller, InodeId parent, const std::string& name, MetaDone done);
     void getattr(const Caller& caller, InodeId ino, MetaDone done);
     void list(const Caller& caller, const wire::ReadDirT& op, MetaDone done);
+    // Answers `op` from a recalled listing, and asks only for the names that were added since.
+    // False: there is none. `done` gets nothing if it has turned out to be of no use.
+    using ListedDone = std::function<void(std::optional<ListedNames>)>;
+    bool list_additions(const Caller& caller, const wire::ReadDirT& op, ListedDone done);
     void keep_listing(const MetaAnswer& page, uint64_t cookie);  // a survey was just learnt
     std::function<void(const wire::MetaReplyT& page, uint64_t cookie)> on_listing_kept;
 

@@ -38,6 +38,7 @@ void NameCache::clear() {
     grants_.reset();
     if (places_) places_->clear();
     inodes_.clear();
+    recalled_listings_.clear();
     order_.clear();
     names_ = 0;
     set_bytes(0);
@@ -80,6 +81,8 @@ void NameCache::evict(InodeId ino) {
 }
 
 void NameCache::shrink_to(uint64_t most_bytes, size_t most_leases, const Filter& is_busy) {
+    while (bytes_ > most_bytes && !recalled_listings_.empty())
+        take_recalled_listing(recalled_listings_.begin()->first);
     // A directory that keeps growing is always in use, and would displace everything else.
     if (bytes_ > most_bytes && has(dominant_) && inodes_.at(dominant_).charged_bytes > bytes_ / 2)
         evict(dominant_);
@@ -552,6 +555,7 @@ void NameCache::forget(InodeId ino) {
 
 void NameCache::recall(InodeId ino, uint64_t last_grant) {
     if (planted_bug("client.keep_recalled_names")) return;
+    set_listing_aside(ino);
     forget(ino);
     grants_.recall(ino, last_grant);
 }

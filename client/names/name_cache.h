@@ -117,6 +117,15 @@ public:
     void learn_order(const wire::MetaReplyT& page, uint64_t cookie);
     void keep_link_target(InodeId ino, std::string_view target);  // it never changes
 
+    // The listing that a directory had at its last recall, or null. It may catch up.
+    const KeptListing* recalled_listing(InodeId dir) const;
+    // `page` follows its last cookie. The result has names behind `cookie`, as of that answer.
+    // Without one, the listing is dropped. With `may_keep`, a lease makes it the current one again.
+    std::optional<ListedNames> catch_up(InodeId dir,
+                                        const wire::MetaReplyT& page,
+                                        uint64_t cookie,
+                                        bool may_keep);
+
     // Around each mutation of ours.
     NameChange begin(const wire::MutationOpUnion& op);
     void end(NameChange change, const MetaAnswer& answer);
@@ -183,6 +192,8 @@ private:
     void log_in_listings(const wire::MutationOpUnion& op, InodeId subject);
     void note_listings(const wire::MutationOpUnion& op, NameChange* change);
     void follow_in_listings(const NameChange& change, const wire::MetaReplyT& reply);
+    void set_listing_aside(InodeId dir);
+    KeptListing take_recalled_listing(InodeId dir);  // an empty one if there is none
     void set_cover(InodeId ino, InodeId dir);
     Entry& entry_of(InodeId ino);  // creates it
     void charge(Entry& entry);     // after its size has changed
@@ -194,6 +205,7 @@ private:
     std::function<void(uint64_t)> on_resize_;
     InodeId dominant_;  // the last entry that took over half of the bytes
     std::unordered_map<InodeId, Entry> inodes_;
+    std::map<InodeId, KeptListing> recalled_listings_;  // a few; they count towards `bytes_`
     size_t names_ = 0;
     std::optional<std::set<Place>> places_;  // of all names that exist
     std::map<InodeId, int> changing_;        // changes of ours under way

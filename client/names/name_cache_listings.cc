@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// The part of NameCache (name_cache.h) that applies this mount's changes to its kept listings.
+// The part of NameCache (name_cache.h) that applies changes to its kept listings.
 #include "client/names/name_cache.h"
 
 namespace lumeofs::client {
 namespace {
+
+constexpr size_t kRecalledListingsMax = 16;
+
+bool any_entry(InodeId) { return true; }
 
 // Requires: each of the names is either added or removed.
 template <typename Names>
@@ -20,7 +24,7 @@ KeptListing::Edit edit_in(InodeId dir, const Names& names, InodeId subject, uint
 
 void NameCache::log_in_listings(const wire::MutationOpUnion& op, InodeId subject) {
     const wire::Footprint print = wire::footprint_of(op);
-    if (wire::attributes_changed_by(op)) edit_listing(subject, {});
+    if (wire::attributes_changed_by(op)) edit_listing(subject, {{}, {}, {}, 0, true});
     for (const wire::Footprint::Name& one : print.names) {
         auto edit = edit_in(one.parent, print.names, subject, inodes_.at(subject).attr->mode);
         edit.is_logged = true;
@@ -62,6 +66,56 @@ void NameCache::follow_in_listings(const NameChange& change, const wire::MetaRep
         entry->stored->listing = {};
         charge(*entry);
     }
+}
+
+// --- the additions of other mounts
+
+void NameCache::set_listing_aside(InodeId dir) {
+    if (!has(dir) || !inodes_.at(dir).contents().listing.may_catch_up()) return;
+    take_recalled_listing(dir);
+    if (recalled_listings_.size() == kRecalledListingsMax)
+        take_recalled_listing(recalled_listings_.begin()->first);
+    Entry& entry = inodes_.at(dir);
+    const KeptListing& listing = recalled_listings_[dir] = std::exchange(entry.edit().listing, {});
+    charge(entry);
+    set_bytes(bytes_ + listing.heap_bytes());
+}
+
+KeptListing NameCache::take_recalled_listing(InodeId dir) {
+    auto node = recalled_listings_.extract(dir);
+    if (!node) return {};
+    set_bytes(bytes_ - node.mapped().heap_bytes());
+    return std::move(node.mapped());
+}
+
+const KeptListing* NameCache::recalled_listing(InodeId dir) const {
+    const auto found = recalled_listings_.find(dir);
+    return found == recalled_listings_.end() ? nullptr : &found->second;
+}
+
+std::optional<ListedNames> NameCache::catch_up(InodeId dir,
+                                               const wire::MetaReplyT& page,
+                                               uint64_t cookie,
+                                               bool may_keep) {
+    KeptListing listing = take_recalled_listing(dir);
+    if (!listing.may_catch_up() || !listing.catch_up(page)) return std::nullopt;
+    std::optional<ListedNames> answer = listing.behind(cookie, any_entry);
+    const Attr* now = may_keep && kept(page, dir) ? kept_attr(dir) : nullptr;
+    if (!now || now->version != page.attr->version || !listing.is_current(*now)) {
+        const uint64_t bytes = listing.heap_bytes();
+        recalled_listings_[dir] = std::move(listing);
+        set_bytes(bytes_ + bytes);
+        return answer;
+    }
+    for (ListedNames piece; !piece.at_end;) {
+        piece = *listing.behind(piece.entries.empty() ? 0 : piece.entries.back().cookie, any_entry);
+        for (const DirEntry& one : piece.entries) keep_if_unknown(dir, one.name, one.ino);
+    }
+    Entry& entry = inodes_.at(dir);
+    entry.complete = true;
+    entry.edit().listing = std::move(listing);
+    charge(entry);
+    return answer;
 }
 
 }  // namespace lumeofs::client

@@ -404,6 +404,12 @@ void Names::read_page(const Caller& caller,
         listing.kept = true;
         return take(std::move(*names), false);
     }
+    const auto caught_up = [=, this](std::optional<ListedNames> names) mutable {
+        if (!names) return read_page(caller, dir, cookie, max_bytes, plus, done);
+        dir->listing->kept = true;
+        take(std::move(*names), false);
+    };
+    if (known_.list_additions(caller, op, caught_up)) return;
     const uint32_t page_bytes = plus && !listing.kept ? 1 : kPageBytes;
     op.max_bytes = std::clamp(max_bytes, page_bytes, kMaxReaddirBytes);
     known_.list(caller, op, [=, this](const MetaAnswer& got) mutable {

@@ -8,6 +8,7 @@
 #include "common/base/inode_flags.h"
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
+#include "common/wire/mirror.h"
 #include "common/wire/views.h"
 #include "metad/chunks/state/cluster_space.h"
 #include "metad/leader/addresses.h"
@@ -269,6 +270,9 @@ void QueryService::answer_query(Asked& asked, const wire::AttrT* shown) {
         }
     } else {
         reply = asked.take_rows(leader_.state);
+        // A mirror changes many names in one version. No site forgets that it has had a role.
+        reply.cacheable =
+            list && list->cookie != 0 && reply.at_end && leader_.state.mirror().since_ns == 0;
     }
     if (shown && reply.attr) lay_over(*shown, reply.attr.get());
     if (const auto* op = query.op.AsStatFs(); op && reply.statfs) {

@@ -182,6 +182,42 @@ TEST_CASE("costs: a listing follows its mount's changes, with the leader's cooki
     }
 }
 
+TEST_CASE_FIXTURE(TwoCountingHosts, "costs: a long listing fetches only another host's additions") {
+    const InodeId elsewhere = writer.mkdir(kRootInode, "elsewhere")->ino;
+    CountingHost filler(cluster, 3, true);
+    filler.fill(dir, 1'200);
+    REQUIRE(filler.sync_all().is_ok());
+    cluster.run_for(10 * kSecond);
+    const auto bytes_of_listing = [&] {
+        const uint64_t before = cluster.traffic.body_bytes;
+        const auto listed = reader.entries(dir);
+        const uint64_t bytes = cluster.traffic.body_bytes - before;
+        REQUIRE(listed == reader.entries_at_leader(dir));
+        return bytes;
+    };
+    const uint64_t whole = bytes_of_listing();
+    for (const Nanos pause : {Nanos{0}, Nanos{0}, 3 * kSecond, Nanos{0}}) {
+        const std::string name = "new" + std::to_string(cluster.now());
+        REQUIRE(writer.file(elsewhere, name).is_ok());
+        REQUIRE(writer.rename(elsewhere, name, dir, name).is_ok());
+        REQUIRE(writer.mkdir(dir, name + "d").is_ok());
+        cluster.run_for(pause);
+        CHECK(bytes_of_listing() < whole / 10);
+        CHECK(reader.find(dir, name).is_ok());
+    }
+
+    const auto rename = [&](const std::string& to, uint32_t flags) {
+        return writer.status(
+            [&](auto done) { writer.vfs->rename({}, dir, "7", dir, to, flags, done); });
+    };
+    SUBCASE("a removal") { REQUIRE(writer.unlink(dir, "7").is_ok()); }
+    SUBCASE("a rename") { REQUIRE(rename("seven", 0).is_ok()); }
+    SUBCASE("an exchange") { REQUIRE(rename("8", wire::kRenameExchange).is_ok()); }
+    SUBCASE("a whiteout") { REQUIRE(rename("seven", wire::kRenameWhiteout).is_ok()); }
+    REQUIRE(writer.file(dir, "last").is_ok());
+    CHECK(bytes_of_listing() > whole / 2);
+}
+
 TEST_CASE_FIXTURE(TwoCountingHosts, "costs: a listing does not follow overlapping changes") {
     writer.fill(dir, 3);
     cluster.traffic.meta.delay_max_us = 5'000;
