@@ -35,15 +35,35 @@ bool EarlyAcks::may_log_names() {
     return meta_.ready() && !names_.log().replaying() && keeps_up() && allowed().names;
 }
 
+bool EarlyAcks::is_new(const Inode& inode) const {
+    return inode.unwritten.mark() == PendingMark::in_force &&
+           names_.cache().leased_under(inode.ino);
+}
+
+bool EarlyAcks::reopen_new(const InodePtr& inode, int32_t pid) {
+    const Unwritten& changes = inode->unwritten;
+    if (!changes.has_ended_only_mark() || (changes.dirty() && !changes.is_all_in_log()) ||
+        !inode->lease.may_write() || inode->lease.busy() || inode->lease.is_exclusive())
+        return false;
+    {
+        // A successor that found only the entry would never clear the mark.
+        const Recorder::Transaction both(meta_.recorder());
+        if (!names_.log().set_pending_mark(inode->ino, true)) return false;
+        inode->note_writer(pid, {});
+        inode->unwritten.mark_pending();
+        meta_.recorder().file_changed(inode);
+    }
+    flusher_.account(inode);
+    return true;
+}
+
 bool EarlyAcks::close_early(const Handle& file) {
     Unwritten& changes = file.inode->unwritten;
     const Deferred deferred = allowed();
-    const bool is_new =
-        changes.mark() == PendingMark::in_force && names_.cache().leased_under(file.ino);
     const bool appended =
         deferred.sole_writer && changes.has_only_appends() &&
         (file.flags & (OpenMode::kAppend | OpenMode::kTruncate)) == OpenMode::kAppend;
-    if (!is_new && !appended && !planted_bug("client.every_close_early")) return false;
+    if (!is_new(*file.inode) && !appended && !planted_bug("client.every_close_early")) return false;
     if (!deferred.close || !keeps_up() || flusher_.has_failed_lately()) return false;
     if (changes.has_only_mark()) return true;
     changes.closed_early();

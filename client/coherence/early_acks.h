@@ -11,6 +11,10 @@
 //       it in the log. They never become durable before it, since an mtime ends the mark of A2.
 //   A10 An attribute change of a private tree's top directory commits after all closed files.
 //
+// A file is *new* for as long as its directory is private and the mark of A2 is in force: until the
+// first commit of its data is due. Calls on a new file need not wait for that data, through
+// whichever handle they come, because a crash cannot leave the file readable without it.
+//
 // Nothing of a kernel thread returns from memory, except writes.
 // With `sole_writer`, a close after pure appends returns from memory too.
 // single-thread: the loop.
@@ -34,6 +38,10 @@ public:
 
     Deferred allowed() const { return options_.deferred(); }  // by the mount options
     bool may_log_names();
+    bool is_new(const Inode& inode) const;
+    // For a writer's open. True: the file was closed empty, and is new again. The end of its mark
+    // had not left the log, so the cluster never has the file without it.
+    bool reopen_new(const InodePtr& inode, int32_t pid);
     // True if this close need not wait; it is then recorded. Requires: the write lease is usable.
     bool close_early(const Handle& file);
 

@@ -59,7 +59,8 @@ void Flusher::flush_each(const Inodes::Table& files, const Task& done) {
 
 void Flusher::skip_empty_commit(const InodePtr& inode) {
     Unwritten& changes = inode->unwritten;
-    if (!changes.has_only_mark() || inode->busy() || !names_.log().cancel_pending_mark(inode->ino))
+    if (!changes.has_only_mark() || inode->busy() ||
+        !names_.log().set_pending_mark(inode->ino, false))
         return;
     changes.cancel_mark();
     settle(inode, inode->last_change());

@@ -84,6 +84,7 @@ bool Unwritten::is_late(Nanos now) const {
 void Unwritten::mark_pending() {
     mark_ = PendingMark::in_force;
     touch();
+    marked_ = last_change();
 }
 
 void Unwritten::cancel_mark() {

@@ -160,8 +160,15 @@ public:
     bool was_closed_early() const { return closed_early_; }
     bool is_output() const { return is_output_; }
     PendingMark mark() const { return mark_; }
-    // The mark counts as the first change, so that every flush clears it.
-    bool has_only_mark() const { return mark_ == PendingMark::in_force && last_change() == 1; }
+    // The mark counts as a change, so that every flush clears it.
+    bool has_only_mark() const {
+        return mark_ == PendingMark::in_force && last_change() == marked_;
+    }
+    // Nothing was written after the mark, and nobody waits for its end.
+    bool has_ended_only_mark() const {
+        return mark_ == PendingMark::ending && marked_ != 0 && last_change() == marked_ &&
+               !is_awaited();
+    }
     Nanos dirty_since() const { return dirty_since_; }  // 0: it is clean
     Nanos progressed_at() const { return std::max(dirty_since_, progressed_at_); }
     const WriteBuffer& buffer() const { return buffer_; }
@@ -190,6 +197,7 @@ private:
     uint64_t last_overwrite_ = 0;
     uint64_t last_in_place_ = 0;
     uint64_t in_log_ = 0;
+    uint64_t marked_ = 0;
 
     Request commit_ = Request::none;
     PendingMark mark_ = PendingMark::ending;

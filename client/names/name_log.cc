@@ -72,11 +72,13 @@ void NameLog::append(Entry entry) {
     send_if_due();
 }
 
-bool NameLog::cancel_pending_mark(InodeId ino) {
+bool NameLog::set_pending_mark(InodeId ino, bool is_pending) {
     const uint64_t position = position_of(ino);
-    wire::MakeT* make =
-        position > sent_ ? entries_[position - answered_ - 1].op.op.AsMake() : nullptr;
-    if (make == nullptr || !std::exchange(make->data_pending, false)) return false;
+    if (position <= sent_) return false;
+    wire::MutationOpUnion& op = entries_[position - answered_ - 1].op.op;
+    bool* mark = op.AsMake() ? &op.AsMake()->data_pending : nullptr;
+    if (op.AsCommitWrite()) mark = &op.AsCommitWrite()->data_pending;
+    if (mark == nullptr || std::exchange(*mark, is_pending) == is_pending) return false;
     meta_.recorder().entry_changed(position);
     return true;
 }

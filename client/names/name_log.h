@@ -70,8 +70,9 @@ public:
     // leader the version before the inode's first entry: later ones are only predicted (R2).
     void note_version(InodeId ino, uint64_t version);
     void append(Entry entry);
-    // Creates the file without InodeFlags::kDataPending. False: its creation has been sent.
-    bool cancel_pending_mark(InodeId ino);
+    // The file's last entry, a creation or a commit, leaves it with or without
+    // InodeFlags::kDataPending after all. False: nothing changes, or that entry has been sent.
+    bool set_pending_mark(InodeId ino, bool is_pending);
 
     // --- depending on it
     bool empty() const { return entries_.empty(); }

@@ -228,6 +228,8 @@ void Changes::after_data(const ChangePtr& change, InodeId ino, const Task& then)
         const Status status = may.is_ok() ? flushed : may;
         status.is_ok() ? then() : change->done({status, {}});
     };
+    if (file && change->plan && change->op.AsLink() && acks_.is_new(*file))
+        return written(Status());
     if (file && !flusher_.send_ahead(file)) return flusher_.flush(file, written);
     if (file && file->dirty()) names_.log().rest_on(ino);
     written(Status());

@@ -231,7 +231,7 @@ void OpenFiles::add_handle(const InodePtr& inode,
         const InodeId dir = names_.cache().leased_under(file->ino);
         inodes_.losses().logged_creation(caller, *file, dir, names_.log().position_of(file->ino));
     }
-    if (created.data_pending)
+    if (created.data_pending || (file->writer && changes_.acks().reopen_new(inode, caller.pid)))
         inodes_.losses().buffered(caller, *file, (flags & OpenMode::kAppend) == 0);
     auto answer = [=, this](bool keep_cache) {
         if (file->may_output() && leases_.knows_attr(*inode) && inode->shown().size == 0)
@@ -268,6 +268,7 @@ void OpenFiles::prepare(const HandlePtr& file, const Caller& caller, StatusDone 
         cut.kill_suid = (was.mode & (S_ISUID | S_ISGID)) != 0 && !caller.keeps_set_id();
         if ((was.mode & S_ISGID) != 0 && caller.is_member(was.gid))
             cutter.groups.push_back(was.gid);
+        cut = attributes_.without_same_size(cutter, file->ino, cut);
         return attributes_.setattr(
             cutter, file->ino, cut, [done](const Result<Attr>& attr) { done(attr.status()); });
     }

@@ -63,8 +63,17 @@ private:
         file.byte = static_cast<uint8_t>(random_.between(1, 200));
         file.committed = !mode_.names || !mode_.close || (dir == dir_ && !mode_.sole_writer);
         write(file, client::OpenMode::kExclusive, [=, this] {
-            random_.chance(1, 4) ? rewrite(file) : record(file);
+            if (random_.chance(1, 4)) return rewrite(file);
+            is_sound() && random_.chance(1, 4) ? link(file) : record(file);
         });
+    }
+
+    // The file is checked under its second name.
+    void link(File file) {
+        file.name.name = unique_name();
+        file.committed &= !mode_.names || (file.name.parent == dir_ && !mode_.sole_writer);
+        const auto linked = [=, this](const auto&) { record(file); };
+        vfs_.link({}, ino_, file.name.parent, file.name.name, then("link", linked));
     }
 
     // The close of a file with committed data waits under all mount options.
@@ -97,12 +106,32 @@ private:
                     {}, handle_, half, data.slice(half, file.size - half), then("write", complete));
             });
         };
+        const Task fill = [=, this] {
+            vfs_.write({}, handle_, 0, data.slice(0, half), then("write", begun));
+        };
         const auto opened = [=, this](const Result<client::Opened>& open) {
             handle_ = open->handle;
             ino_ = open->attr.ino;
-            vfs_.write({}, handle_, 0, data.slice(0, half), then("write", begun));
+            flags == client::OpenMode::kExclusive&& random_.chance(1, 3) ? reopen(fill) : fill();
         };
         vfs_.create({}, file.name.parent, file.name.name, 0644, 1 | flags, then("create", opened));
+    }
+
+    // As after mktemp(1). The batch with the file's creation may leave in between.
+    void reopen(const Task& next) {
+        const auto opened = [=, this](const Result<client::Opened>& open) {
+            handle_ = open->handle;
+            next();
+        };
+        const auto closed = [=, this](const Status&) {
+            close(handle_);
+            soon(random_.chance(2, 3) ? kMillisecond : 50 * kMillisecond, [=, this] {
+                if (!is_sound()) return rest();
+                vfs_.open({}, ino_, 1 | client::OpenMode::kTruncate, then("open", opened));
+            });
+        };
+        soon(random_.chance(1, 2) ? kMillisecond : 50 * kMillisecond,
+             [=, this] { vfs_.close_descriptor({}, handle_, 1, then("close", closed)); });
     }
 
     // As tar(1) does. Unlike another client's touch, it must not make a file without data readable.

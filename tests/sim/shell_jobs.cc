@@ -53,8 +53,12 @@ protected:
             random_.chance(1, 3) ? client::OpenMode::kExclusive : client::OpenMode::kTruncate;
         const bool ignores_close = may_ignore_close && is_write_only;
         const bool is_slow = random_.chance(1, host_.was_full() ? 2 : 12);
+        const uint32_t access = is_write_only ? kWriteOnly : kReadAndWrite;
+        const Command reopen =
+            in_sequence({close(file), open(file, access | client::OpenMode::kTruncate)});
         return in_sequence({spawn(author_),
-                            create(file, how | (is_write_only ? kWriteOnly : kReadAndWrite)),
+                            create(file, how | access),
+                            random_.chance(1, 4) ? reopen : in_sequence({}),
                             write(file, kNew, size_ / 2),
                             random_.chance(1, 6) ? fsync(file) : think(),
                             write(file, kNew, size_ - size_ / 2),

@@ -34,6 +34,26 @@ void unpack_tree(Crashing& t) {
     t.preserve(top, 0755, 9 * kSecond);
 }
 
+void open_twice(Crashing& t) {
+    const InodeId dir = t.mkdir(kRootInode, "dir");
+    for (const uint64_t size : {0U, 100U, 6'000U}) {
+        for (const bool stays_open : {false, true}) {
+            const std::string name = fmt::format("{}-{}", size, stays_open);
+            const OpenFile first = t.create(dir, "new", Crashing::kUpdate | OpenMode::kExclusive);
+            if (size != 100) t.cluster.run_for(40 * kMillisecond);  // its creation leaves
+            if (!stays_open) t.close(first);
+            const OpenFile second =
+                t.open(first.ino, Crashing::kWrite | (size == 0 ? 0 : OpenMode::kTruncate));
+            if (size > 0) t.write(second, 0, size);
+            t.close(second);
+            t.rename(dir, "new", dir, name);
+            t.link(first.ino, dir, name + "b");
+            if (stays_open) t.close(first);
+            t.preserve(first.ino, 0640, 5 * kSecond);
+        }
+    }
+}
+
 void move_names(Crashing& t) {
     const InodeId dir = t.mkdir(kRootInode, "dir");
     for (const InodeId in : {dir, kRootInode}) {
@@ -225,6 +245,9 @@ void crash_everywhere(Script script) {
 
 TEST_CASE("a crash at any record is invisible: a tree is unpacked") {
     crash_everywhere(unpack_tree);
+}
+TEST_CASE("a crash at any record is invisible: new files are opened twice") {
+    crash_everywhere(open_twice);
 }
 TEST_CASE("a crash at any record is invisible: names change") { crash_everywhere(move_names); }
 TEST_CASE("a crash at any record is invisible: appends") { crash_everywhere(append_lines); }
