@@ -156,6 +156,7 @@ public:
                 pages,
                 attributes,
                 reader,
+                writer,
                 quotas_,
                 lost_locks,
                 inodes_.losses()};

@@ -31,6 +31,7 @@ struct RecordedWrite {
     int32_t thread = 0;
     bool is_append = false;
     bool is_batched = false;  // a page of a PageBatch
+    bool keeps_size = false;  // Inode::reserve()
 };
 
 class Recorder {

@@ -35,6 +35,10 @@ bool EarlyAcks::may_log_names() {
     return meta_.ready() && !names_.log().replaying() && keeps_up() && allowed().names;
 }
 
+bool EarlyAcks::may_defer_data() {
+    return allowed().close && keeps_up() && !flusher_.has_failed_lately();
+}
+
 bool EarlyAcks::is_new(const Inode& inode) const {
     return inode.unwritten.mark() == PendingMark::in_force &&
            names_.cache().leased_under(inode.ino);
@@ -59,12 +63,11 @@ bool EarlyAcks::reopen_new(const InodePtr& inode, int32_t pid) {
 
 bool EarlyAcks::close_early(const Handle& file) {
     Unwritten& changes = file.inode->unwritten;
-    const Deferred deferred = allowed();
     const bool appended =
-        deferred.sole_writer && changes.has_only_appends() &&
+        allowed().sole_writer && changes.has_only_appends() &&
         (file.flags & (OpenMode::kAppend | OpenMode::kTruncate)) == OpenMode::kAppend;
     if (!is_new(*file.inode) && !appended && !planted_bug("client.every_close_early")) return false;
-    if (!deferred.close || !keeps_up() || flusher_.has_failed_lately()) return false;
+    if (!may_defer_data()) return false;
     if (changes.has_only_mark()) return true;
     changes.closed_early();
     closed_.push_back({file.inode, file.inode->last_change(), loop_.now()});

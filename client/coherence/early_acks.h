@@ -38,6 +38,7 @@ public:
 
     Deferred allowed() const { return options_.deferred(); }  // by the mount options
     bool may_log_names();
+    bool may_defer_data();  // that of a close or a fallocate
     bool is_new(const Inode& inode) const;
     // For a writer's open. True: the file was closed empty, and is new again. The end of its mark
     // had not left the log, so the cluster never has the file without it.

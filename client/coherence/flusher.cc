@@ -201,7 +201,7 @@ void Flusher::piece_done(const InodePtr& inode,
         held->cache.drop(piece.offset, piece.data.size());
         const bool moves = held->moving.under_way && held->is_inline;
         if (status.is_ok()) {
-            held->written_end = std::max(held->written_end, piece.end());
+            held->written_end = std::max(held->written_end, std::min(piece.end(), held->size));
         } else if (moves) {
             // The inline bytes from before must not be lost with it.
             held->moving.refused |= piece.offset < held->moving.size;
@@ -249,6 +249,8 @@ void Flusher::allocate(const InodePtr& inode) {
     op.partial_lease = inode->lease.partial();
     op.truncate_generation = inode->held->truncate_generation;
     op.move_out_version = inode->held->is_inline ? inode->held->attr.version : 0;
+    op.reserves_tail = first == 0 && inode->held->reserves_tail();
+    op.reserved_end = op.reserves_tail ? inode->held->reserved_end : 0;
     begin_early_writes(inode, &op);
     write_back(inode, op, [this, inode, asks = op.spares != 0](const MetaAnswer& answer) {
         inode->unwritten.allocation.answered();
@@ -375,6 +377,7 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
     if (!commit.partial || !ok) changes.commit_covered(commit.covered);
     drop_gathered(held.gathered, commit.gathered);
     if (!changes.dirty()) held.gathered = {};  // the rest was logged behind this commit
+    if (!changes.dirty()) held.reserved_end = 0;
     // The next try after a refusal needs the lease: a later commit gives it back.
     const bool refused = code == Errc::io && changes.chunks.refused(commit.said.written);
     if (refused) changes.touch();  // metad has yet to hear of the other chunks

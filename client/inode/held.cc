@@ -90,6 +90,7 @@ bool Held::has_same_permissions(const wire::AttrT& now) const {
 
 void Held::resized(const wire::MetaReplyT& reply) {
     size = written_end = attr.size;
+    reserved_end = 0;
     mtime = attr.mtime;
     mtime_changed = false;
     cut_inline();
@@ -109,7 +110,8 @@ void Held::lay_over(uint64_t unwritten_bytes, Attr* shown) const {
     shown->ctime_ns = std::max(shown->ctime_ns, ctime_ns());
     // Unwritten bytes will be allocated; programs take a file with too few blocks for a sparse one.
     const uint64_t waiting = unwritten_bytes + inline_data.size();
-    shown->allocated = std::max(shown->allocated, std::min(size, shown->allocated + waiting));
+    shown->allocated =
+        std::max({shown->allocated, std::min(size, shown->allocated + waiting), reserved_end});
 }
 
 }  // namespace lumeofs::client

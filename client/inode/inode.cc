@@ -171,6 +171,13 @@ void Inode::write(uint64_t offset, const Buffer& data, int64_t now_ns) {
     held->modified(now_ns);
 }
 
+void Inode::reserve(const Buffer& zeros, int64_t now_ns) {
+    const uint64_t size = held->size;
+    write(0, zeros, now_ns);
+    held->size = size;
+    held->reserved_end = zeros.size();
+}
+
 void Inode::move_out() {
     const uint64_t length = std::min<uint64_t>(held->inline_data.size(), held->size);
     const View bytes = View(held->inline_data).first(length);

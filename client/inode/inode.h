@@ -115,6 +115,8 @@ struct Inode {
     // Takes the committed state over, unless we know a later one. Our changes stay on top.
     void learn(const wire::AttrT& attr);
     void write(uint64_t offset, const Buffer& data, int64_t now_ns);  // into memory
+    // The same from offset 0, but the size stays. Requires: over kInlineMax zeros, and no data.
+    void reserve(const Buffer& zeros, int64_t now_ns);
     // With our changes: what is known, or an answer of the leader.
     Attr shown() const { return overlaid(held ? held->attr : last_attr); }
     Attr overlaid(Attr attr) const;

@@ -299,6 +299,7 @@ void Journal::data_written(const File& inode, const RecordedWrite& write) {
     record.thread = write.thread;
     record.is_append = write.is_append;
     record.is_batched = write.is_batched;
+    record.keeps_size = write.keeps_size;
     if (owner)
         record.owner =
             std::make_unique<wire::JournalOwner>(owner->uid, owner->gid, owner->may_read);

@@ -75,7 +75,8 @@ void restore_write(const JournalContents::Write& write, Inode& inode) {
     if (held.small() && std::max(held.size, record.offset + write.data.size()) > kInlineMax)
         inode.move_out();
     inode.unwritten.skip_to(record.change - 1);
-    inode.write(record.offset, write.data, record.time_ns);
+    record.keeps_size ? inode.reserve(write.data, record.time_ns)
+                      : inode.write(record.offset, write.data, record.time_ns);
     if (!record.is_append) inode.unwritten.was_no_append();
     if (record.is_batched)
         inode.page_batch.page_buffered(inode.last_change(), inode.opens.has_mappers());

@@ -113,7 +113,8 @@ void Replay::restore_files(JournalContents& contents) {
                                    .data = write.data.view(),
                                    .thread = record.thread,
                                    .is_append = record.is_append,
-                                   .is_batched = record.is_batched});
+                                   .is_batched = record.is_batched,
+                                   .keeps_size = record.keeps_size});
         });
         saved.writes.clear();
         inode->opens.open_in_doubt();

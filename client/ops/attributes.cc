@@ -234,7 +234,7 @@ SetAttrs Attributes::without_same_size(const Caller& caller,
                                        const SetAttrs& attrs) const {
     const InodePtr inode = attrs.size && !attrs.data_pending ? inodes_.find(ino) : nullptr;
     if (!inode || !inode->held || inode->held->size != *attrs.size ||
-        (inode->held->attr.flags & InodeFlags::kReservesTail) != 0)
+        inode->held->reserves_tail() || (inode->held->attr.flags & InodeFlags::kReservesTail) != 0)
         return attrs;
     SetAttrs times = attrs;
     times.size.reset();

@@ -36,6 +36,11 @@ void Salvage::add(const Inode& inode) {
         file.pieces.push_back(piece);
     if (inode.held->small() && !inode.held->inline_data.empty())
         file.pieces.push_back({0, Buffer::copy_of(inode.held->inline_data)});
+    if (const uint64_t size = inode.held->size; inode.held->reserves_tail()) {
+        std::erase_if(file.pieces, [size](const auto& piece) { return piece.offset >= size; });
+        for (WriteBuffer::Piece& piece : file.pieces)
+            piece.data = piece.data.slice(0, std::min(piece.end(), size) - piece.offset);
+    }
     if (!file.pieces.empty()) enqueue(std::move(file));
 }
 

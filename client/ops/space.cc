@@ -52,6 +52,8 @@ void Space::fallocate(
     const bool hole = mode == (kFallocatePunchHole | kFallocateKeepSize);
     if (!hole && (mode & ~(kFallocateKeepSize | kFallocateZeroRange)) != 0)
         return done(Status(Errc::opnotsupp));
+    if (!hole && writer_.reserve_in_memory(caller, *file, range, (mode & kFallocateKeepSize) != 0))
+        return done(Status());
     const auto job = std::make_shared<Job>(
         Job{caller, file->inode, file, mode, range.offset, range.end(), std::move(done)});
     hole || range.length <= kChunkSize ? begin_step(job) : check_room(job);

@@ -5,7 +5,8 @@
 //
 // It goes in *steps* of one chunk, or of one run of chunks that go as a whole. A step has the file
 // to itself, with nothing dirty, and ends with a commit. Others have their turn between the steps.
-// Space that is reserved before the room ends stays so, as on ext4.
+// Space that is reserved before the room ends stays so, as on ext4. A small reservation for a new
+// file takes no step: it is buffered like a write (Writer::reserve_in_memory).
 //
 // At the chunkds a reservation is a write of zeros that takes space. It sets its blocks outright,
 // and is settled and copied as any write is [60 reserved on some members]. So the holes of a range
@@ -20,6 +21,7 @@
 #include "client/names/known_names.h"
 #include "client/ops/attributes.h"
 #include "client/ops/reader.h"
+#include "client/ops/writer.h"
 #include "client/rpc/chunk_client.h"
 
 namespace lumeofs::client {
@@ -33,6 +35,7 @@ public:
           Pages& pages,
           Attributes& attributes,
           Reader& reader,
+          Writer& writer,
           Quotas& quotas,
           const LostLocks& lost_locks,
           const Losses& losses)
@@ -43,6 +46,7 @@ public:
           pages_(pages),
           attributes_(attributes),
           reader_(reader),
+          writer_(writer),
           quotas_(quotas),
           lost_locks_(lost_locks),
           losses_(losses) {}
@@ -77,6 +81,7 @@ private:
     Pages& pages_;
     Attributes& attributes_;
     Reader& reader_;
+    Writer& writer_;
     Quotas& quotas_;
     const LostLocks& lost_locks_;
     const Losses& losses_;

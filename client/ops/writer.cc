@@ -217,6 +217,52 @@ void Writer::write_through(const Caller& caller,
     flusher_.flush(inode, flushed);
 }
 
+// Every error is left to the ordinary way.
+bool Writer::may_reserve_in_memory(const Caller& caller, const Handle& file) {
+    const Inode& inode = *file.inode;
+    if (caller.is_kernel_thread || !caller.waits() || !leases_.may_write_now(inode) ||
+        !acks_.is_new(inode) || !acks_.may_defer_data() || flusher_.full())
+        return false;
+    const Held& held = *inode.held;
+    return held.small() && held.size == 0 && !held.is_unknown_writer() &&
+           (held.attr.flags & InodeFlags::kProtected) == 0 && losses_.check_handle(file).is_ok() &&
+           lost_locks_.check(caller.pid, file.id).is_ok();
+}
+
+bool Writer::reserve_in_memory(const Caller& caller,
+                               const Handle& file,
+                               DataRange range,
+                               bool keeps_size) {
+    // A full piece would leave at once, and be written twice.
+    if (range.offset != 0 || range.length >= WriteBuffer::kPieceBytes ||
+        !may_reserve_in_memory(caller, file))
+        return false;
+    const InodePtr& inode = file.inode;
+    Held& held = *inode->held;
+    // The leader charges space behind the end with the allocation, and its refusal would lose data.
+    if (keeps_size && (held.owner_quotas || !held.quota_accounts.empty())) return false;
+    if (quotas_.judge(*inode, range, {}) != Quotas::Verdict::fits) return false;
+    has_begun(caller.fate);
+    inode->note_writer(caller.pid, file.owner);
+    held.written_by(caller);
+    Recorder& recorder = meta_.recorder();
+    recorder.file_changed(inode);
+    if (keeps_size && range.length <= kInlineMax) {
+        flusher_.touch(*inode);  // a small file needs no space at the chunkds
+    } else {
+        const Buffer zeros = Buffer::copy_of(Bytes(range.length));
+        const Nanos now = meta_.cluster_now();
+        keeps_size ? inode->reserve(zeros, now) : inode->write(0, zeros, now);
+        recorder.data_written(
+            inode, {.data = zeros.view(), .thread = caller.pid, .keeps_size = keeps_size});
+    }
+    inode->unwritten.was_no_append();
+    recorder.file_changed(inode);
+    losses_.buffered(caller, file, true);
+    flusher_.account(inode);
+    return true;
+}
+
 void Writer::close(const Caller& caller, const HandlePtr& file, StatusDone done) {
     const InodePtr inode = file->inode;
     if (inode->is_lost() || !inode->dirty() ||

@@ -62,6 +62,12 @@ public:
                const HandlePtr& file,
                const WriteJob& job,
                Done<uint64_t> done);
+    // fallocate(2) of a new, empty file buffers zeros, which its data mostly replaces before they
+    // are sent. False: nothing has happened, and the chunkds must reserve the range.
+    bool reserve_in_memory(const Caller& caller,
+                           const Handle& file,
+                           DataRange range,
+                           bool keeps_size);
     // close(2). The last handle's commit gives the lease back, so that the next open elsewhere need
     // not recall it.
     void close(const Caller& caller, const HandlePtr& file, StatusDone done);
@@ -72,6 +78,7 @@ public:
 
 private:
     bool batches_pages(const Inode& inode) const;
+    bool may_reserve_in_memory(const Caller& caller, const Handle& file);
     Status tell_loss(const Handle& file, Way way);
     Status failure(const Caller& caller, const Handle& file, Way way, const Status& status);
     void accept(const Caller& caller,

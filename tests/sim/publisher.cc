@@ -107,7 +107,9 @@ private:
             });
         };
         const Task fill = [=, this] {
-            vfs_.write({}, handle_, 0, data.slice(0, half), then("write", begun));
+            maybe_reserve(file.size, [=, this] {
+                vfs_.write({}, handle_, 0, data.slice(0, half), then("write", begun));
+            });
         };
         const auto opened = [=, this](const Result<client::Opened>& open) {
             handle_ = open->handle;
@@ -115,6 +117,15 @@ private:
             flags == client::OpenMode::kExclusive&& random_.chance(1, 3) ? reopen(fill) : fill();
         };
         vfs_.create({}, file.name.parent, file.name.name, 0644, 1 | flags, then("create", opened));
+    }
+
+    // As restic and rclone do. Behind the end, it may be more than the file needs.
+    void maybe_reserve(uint64_t size, const Task& next) {
+        if (!is_sound() || random_.chance(2, 3)) return next();
+        const uint32_t mode = random_.chance(1, 2) ? client::kFallocateKeepSize : 0;
+        const uint64_t length = mode != 0 && random_.chance(1, 2) ? 2 * size : size;
+        const auto reserved = [=](const Status&) { next(); };
+        vfs_.fallocate({}, handle_, mode, 0, length, then("fallocate", reserved));
     }
 
     // As after mktemp(1). The batch with the file's creation may leave in between.

@@ -282,6 +282,13 @@ Command Shell::write(Path& file, uint8_t byte, uint64_t size) {
                         just([&file] { file.is_reported = false; })});
 }
 
+Command Shell::fallocate(Path& file, uint32_t mode, uint64_t size) {
+    const auto request = [=, &file](auto& vfs, const auto& caller, const StatusDone& done) {
+        vfs.fallocate(caller, file.handle, mode, 0, size, done);
+    };
+    return call({"fallocate", Act::none, true}, file, request);
+}
+
 Command Shell::read(Path& file, uint64_t size) {
     const auto keep = [&file](const Result<client::ReadData>& data) {
         file.contents.clear();

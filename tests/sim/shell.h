@@ -71,6 +71,7 @@ protected:
     Command create(Path& file, uint32_t flags, Errc allowed = Errc::ok);
     Command open(Path& file, uint32_t flags);
     Command write(Path& file, uint8_t byte, uint64_t size);
+    Command fallocate(Path& file, uint32_t mode, uint64_t size);
     Command read(Path& file, uint64_t size);
     Command fsync(Path& file);
     Command close(Path& file);

@@ -56,9 +56,13 @@ protected:
         const uint32_t access = is_write_only ? kWriteOnly : kReadAndWrite;
         const Command reopen =
             in_sequence({close(file), open(file, access | client::OpenMode::kTruncate)});
+        const Command reserve = random_.chance(1, 2)
+                                    ? fallocate(file, 0, size_)
+                                    : fallocate(file, client::kFallocateKeepSize, 2 * size_);
         return in_sequence({spawn(author_),
                             create(file, how | access),
                             random_.chance(1, 4) ? reopen : in_sequence({}),
+                            random_.chance(1, 4) ? reserve : in_sequence({}),
                             write(file, kNew, size_ / 2),
                             random_.chance(1, 6) ? fsync(file) : think(),
                             write(file, kNew, size_ - size_ / 2),

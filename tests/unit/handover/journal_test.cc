@@ -54,6 +54,20 @@ void open_twice(Crashing& t) {
     }
 }
 
+void reserve_new_files(Crashing& t) {
+    const InodeId dir = t.mkdir(kRootInode, "dir");
+    for (const uint32_t mode : {0U, kFallocateKeepSize}) {
+        for (const auto& [reserved, written] :
+             {std::pair(300U, 200U), {20'000U, 19'000U}, {20'000U, 5'000U}, {20'000U, 0U}}) {
+            const OpenFile file = t.create(dir, fmt::format("{}-{}", mode, written));
+            t.fallocate(file, mode, {0, reserved});
+            if (written > 0) t.write(file, 0, written);
+            t.close(file);
+            t.preserve(file.ino, 0640, 5 * kSecond);
+        }
+    }
+}
+
 void move_names(Crashing& t) {
     const InodeId dir = t.mkdir(kRootInode, "dir");
     for (const InodeId in : {dir, kRootInode}) {
@@ -248,6 +262,9 @@ TEST_CASE("a crash at any record is invisible: a tree is unpacked") {
 }
 TEST_CASE("a crash at any record is invisible: new files are opened twice") {
     crash_everywhere(open_twice);
+}
+TEST_CASE("a crash at any record is invisible: new files are reserved") {
+    crash_everywhere(reserve_new_files);
 }
 TEST_CASE("a crash at any record is invisible: names change") { crash_everywhere(move_names); }
 TEST_CASE("a crash at any record is invisible: appends") { crash_everywhere(append_lines); }
