@@ -7,7 +7,8 @@
 // ascending order of ID, every row that exists throughout it.
 //
 // A page that is not in memory has no rows and does not end the pass. It is loaded in the
-// background, and the job reads it at its next tick or in `loaded`.
+// background, and the job reads it at its next tick or in `loaded`. If memory pressure keeps
+// evicting it before then, the job waits for the disk, or it might never advance.
 // single-thread: the metad loop.
 #pragma once
 
@@ -103,6 +104,8 @@ public:
     bool is_beyond_end(ChunkId id) const { return id > end_; }
 
 private:
+    static constexpr int kMissesMax = 3;
+
     static ChunkId id_of(const ChunkRow& row) { return row.id; }
     static ChunkId id_of(ChunkId id) { return id; }
 
@@ -119,11 +122,18 @@ private:
                        const Select& select) {
         std::vector<Row> rows;
         const auto read_rows = [&] { rows = select(position_); };
-        while (!is_loading() && !state.try_read(read_rows, {})) load(state, select, position_);
+        while (!is_loading() && !state.try_read(read_rows, {})) {
+            if (++misses_ > kMissesMax) {
+                read_rows();
+                break;
+            }
+            load(state, select, position_);
+        }
         if (is_loading()) {
             if (loaded) load_->waiter = loaded;
             return {{}, {}, false, true};
         }
+        misses_ = 0;
         const ChunkId last_id = rows.empty() ? ChunkId{} : id_of(rows.back());
         const bool ends_pass = rows.size() < limit || last_id >= end_;
         // Otherwise a cold scan would use only every second tick.
@@ -154,6 +164,7 @@ private:
     ChunkId end_{UINT64_MAX};
     ChunkId position_;
     std::shared_ptr<Load> load_;
+    int misses_ = 0;        // since the last page
     bool is_cold_ = false;  // the last page came from the disk
 };
 
