@@ -41,7 +41,8 @@ def children_of(client):
     children = []
     for stat in Path("/proc").glob("[0-9]*/stat"):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            if int(stat.read_bytes().rsplit(b")", 1)[1].split()[1]) == client.process.pid:
+            state, parent = stat.read_bytes().rsplit(b")", 1)[1].split()[:2]
+            if int(parent) == client.process.pid and state != b"Z":  # its trigger may keep it
                 children.append(int(stat.parent.name))
     return children
 
