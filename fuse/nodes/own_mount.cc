@@ -74,3 +74,12 @@ uint64_t number_of(int descriptor) {
 }
 
 }  // namespace lumeofs::fusefs
+
+// tcmalloc calls this when its heap grows, only for its heap profiles. Its own version uses
+// libunwind, which keeps a pipe's descriptors in a global. A separate thread would replace them
+// with numbers of its table, and the next thread would read the guard's link under the heap's lock.
+__attribute__((visibility("default"))) int GetStackTrace(void** /*frames*/,
+                                                         int /*most*/,
+                                                         int /*skipped*/) {
+    return 0;
+}
