@@ -71,6 +71,11 @@ void cut_connections(pid_t process) {
         const OwnedFd task(static_cast<int>(syscall(SYS_pidfd_open, thread, kOfThread)));
         if (!task || syscall(SYS_tgkill, process, thread, 0) != 0) continue;
         for (const int fd : numbers_in(fmt::format("/proc/{}/task/{}/fd", process, thread))) {
+            // The close of a file in the mount would wait for a client.
+            std::error_code gone;
+            const std::string link = fmt::format("/proc/{}/task/{}/fd/{}", process, thread, fd);
+            if (!std::filesystem::read_symlink(link, gone).native().starts_with("socket:"))
+                continue;
             const OwnedFd copy(static_cast<int>(syscall(SYS_pidfd_getfd, task.get(), fd, 0)));
             int protocol = 0;
             socklen_t size = sizeof protocol;

@@ -16,6 +16,7 @@
 #include <cstring>
 #include <filesystem>
 
+#include "client/crash_ledger.h"
 #include "common/base/log.h"
 #include "fuse/guard/client_process.h"
 #include "fuse/guard/page_expiry.h"
@@ -130,6 +131,7 @@ void Guard::introduce(ClientProcess& process, Kind kind, const std::string& text
     message.text = text;
     message.mount_point = options_.mount_point;
     message.shared = standbys_ != nullptr;
+    message.ledger_version = client::CrashLedger::kVersion;  // see Session::has_old_guard()
     if (!connection_) return process.link().send(message, {{kLifeSlot, process.life_sign()}});
     message.number = connection_->number();
     if (serving_) {

@@ -87,6 +87,8 @@ public:
     bool replays_journal() const { return replays_journal_; }
     dev_t device() const { return device_; }
     bool is_successor() const { return is_successor_; }
+    // Of release 0.4.0. It closes copies of a killed client's descriptors, and hangs at a trigger.
+    bool has_old_guard() const { return has_old_guard_; }
     bool follows_crash() const { return follows_crash_; }
 
     // Serves until the file system is unmounted, or stop() is called (from another thread).
@@ -277,7 +279,7 @@ private:
     Timer replay_timer_{loop_};
     std::optional<ThreadInspector> inspector_{std::in_place, loop_};
     Nanos alive_at_ = 0;  // of a crashed predecessor
-    bool is_successor_ = false, follows_crash_ = false;
+    bool is_successor_ = false, follows_crash_ = false, has_old_guard_ = false;
     bool serving_ = false;
     bool root_is_gone_ = false;
     std::unique_ptr<Telling> telling_;

@@ -53,6 +53,8 @@ Status Session::connect(GuardPacket& packet) {
         return {};
     }
     device_ = static_cast<dev_t>(packet.message.number);
+    // The client of a shared mount gets the guard of its own container.
+    has_old_guard_ = packet.message.ledger_version == 0 && !options_.is_shared;
     abort_file_ = std::move(packet.fds[kAbortSlot]);
     lifeline_ = std::move(packet.fds[kLifelineSlot]);
     LFS_ASSIGN(session_, new_libfuse_session(options_, operations(), this));

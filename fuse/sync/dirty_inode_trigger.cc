@@ -143,6 +143,7 @@ void DirtyInodeTrigger::check_mount_table() {
 Result<std::unique_ptr<SyncTrigger>> create_sync_trigger(RealLoop& loop, Session& session) {
     const auto refusal = [](const char* why) { return Status(Errc::opnotsupp, why); };
     if (geteuid() != 0) return refusal("its client does not run as root");
+    if (session.has_old_guard()) return refusal("an older release has mounted it");
     if (!session.can_notify()) return refusal("it could not abort its connection");
     if (!session.opens_own_files()) return refusal("the kernel is older than Linux 5.16");
     utsname host = {};
