@@ -36,7 +36,7 @@ Status arming_failure(const Arming& arming, int error) {
 TriggerFiles::TriggerFiles(RealLoop& loop, Session& session, Events events)
     : session_(session),
       events_(std::move(events)),
-      first_node_(kFirstNode + system_random() % (~kFirstNode / 2)),
+      first_node_(kFirstNode + system_random() % (kNodes / 2)),
       next_node_(first_node_),
       thread_(loop, kTriggerThread) {}
 
@@ -144,7 +144,7 @@ void TriggerFiles::run_next() {
 
 bool TriggerFiles::answer(View request) {
     const auto& header = *reinterpret_cast<const fuse_in_header*>(request.data());
-    if (header.nodeid >= kFirstNode) {
+    if (header.nodeid - kFirstNode < kNodes) {
         if (awaits_reply(header)) answer_node(header, request);
         return true;
     }

@@ -18,8 +18,10 @@ namespace lumeofs::fusefs {
 
 class TriggerFiles {
 public:
-    // The top of the stand-ins' range, which no counter of KnownNodes reaches.
-    static constexpr uint64_t kFirstNode = ~uint64_t{0} << 48;
+    // Between the numbers of views and those of KnownNodes.
+    static constexpr uint64_t kFirstNode = uint64_t{0xfffe} << 48, kNodes = uint64_t{1} << 47;
+    static_assert(client::ViewNumbers::kFirst + client::ViewNumbers::kCount <= kFirstNode &&
+                  kFirstNode + kNodes <= KnownNodes::spare_number());
 
     struct Events {
         client::StatusDone armed;

@@ -20,7 +20,7 @@ struct point {
 };
 
 static const int32_t kFadvise = -1;  // as an opcode: hold the trigger's thread instead
-static const uint64_t kFirstTriggerNode = ~(uint64_t)0 << 48;
+static const uint64_t kTopOfTriggerNodes = 0xfffe;
 static struct point* point;
 static _Atomic uint64_t awaited_reply;
 
@@ -48,7 +48,7 @@ ssize_t readv(int fd, const struct iovec* parts, int count) {
     if (size < (ssize_t)sizeof *request || parts[0].iov_len < sizeof *request ||
         request->len != size || request->opcode != (uint32_t)point->opcode)
         return size;
-    if (request->nodeid < kFirstTriggerNode && request->opcode != FUSE_OPENDIR) return size;
+    if (request->nodeid >> 48 != kTopOfTriggerNodes && request->opcode != FUSE_OPENDIR) return size;
     if (--point->count != 0) return size;
     if (point->at_reply) {
         awaited_reply = request->unique;
