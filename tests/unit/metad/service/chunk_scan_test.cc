@@ -2,6 +2,7 @@
 // ChunkScan: pages, passes and ranges over a real chunk table.
 #include "metad/chunks/state/chunk_scan.h"
 
+#include "tests/unit/metad/namespace/cold_replica.h"
 #include "tests/unit/metad/namespace/fixture.h"
 
 namespace lumeofs::metad {
@@ -54,6 +55,26 @@ TEST_CASE_FIXTURE(FourScannedChunks, "a chunk scan of a range ends on a full pag
     CHECK(page.ends_pass);
     CHECK_FALSE(scan.is_beyond_end(ids[2]));
     CHECK(scan.is_beyond_end(ids[3]));
+}
+
+TEST_CASE("a chunk scan waits for the disk only if its loaded page keeps being evicted") {
+    for (const bool is_evicted : {false, true}) {
+        CAPTURE(is_evicted);
+        Trees source;
+        source.big_file(kRoot, "f", 4 * uint64_t{kChunkSize});
+        ColdReplica cold(1);
+        cold.follow(source.log);
+        cold.make_cold();
+        ChunkScan scan;
+        size_t rows = 0;
+        for (int tick = 0; tick < 5 && rows == 0; ++tick) {
+            rows = scan.all(*cold.state, 10).rows.size();
+            cold.run();
+            if (is_evicted) cold.disk.evict("db", cold.random);
+        }
+        CHECK(rows == 4);
+        CHECK((cold.blocking_reads > 0) == is_evicted);
+    }
 }
 
 }  // namespace
