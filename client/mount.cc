@@ -279,6 +279,7 @@ void Mount::report(wire::RenewT* renewal) {
     report_load(tracker.stats(), inodes_, renewal);
     renewal->kernel = kernel_release_;
     renewal->restarts = restarts_;
+    if (why_ignores_syncfs) renewal->ignores_syncfs = why_ignores_syncfs();
     if (report_watch) renewal->watch = std::make_unique<wire::WatchReportT>(report_watch());
     renewal->confirms_stops = true;
     renewal->stop = meta_.cluster_stop();
@@ -480,7 +481,7 @@ void Mount::keep_changes(const Holdings& held, bool is_news) {
         say_unwritten();
         LFS_LOG(error,
                 "the mount has ended, but this process keeps trying to write its last changes; "
-                "they are lost if it is killed, or if the host shuts down");
+                "they are lost if it is killed with its guard, or if the host shuts down");
     }
     // No program can release its locks any more. They stay only while they may guard a change.
     if (held.files + held.names > 0) return;
@@ -539,6 +540,7 @@ ClientStatus Mount::status() const {
     ClientStatus status;
     status.session = meta_.session();
     status.refusal = meta_.refusal();
+    if (why_ignores_syncfs) status.ignores_syncfs = why_ignores_syncfs();
     status.sessions_lost = meta_.counts().sessions_lost + leases_.files_lost() + losses.of_names +
                            known_names_.log().replays();
     status.locks_lost = lock_fence.losses();

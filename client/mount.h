@@ -168,6 +168,7 @@ public:
     LossKeeper loss_keeper{loop_, known_names_, inodes_, options_};
     LockFence lock_fence{options_, meta_, inodes_, known_names_.log(), leases_, pages, locks};
     std::function<wire::WatchReportT()> report_watch;  // set if the mount raises inotify events
+    std::function<std::string()> why_ignores_syncfs;   // set by a mount; "" = it does not
 };
 
 }  // namespace lumeofs::client

@@ -60,7 +60,11 @@ Status serve_mount(Cluster& cluster,
                    fusefs::GuardLink& guard) {
     RealLoop& loop = cluster.loop();
     client::ClientOptions its = options.client;
-    its.deferred = [&] { return fusefs::deferred_by(options.mount_flags, options); };
+    fusefs::Session* mounted = nullptr;  // the loop's
+    its.deferred = [&] {
+        const client::Deferred wanted = fusefs::deferred_by(options.mount_flags, options);
+        return mounted ? mounted->sync().limit(wanted) : wanted;
+    };
     std::unique_ptr<client::Vfs> vfs;
     Status status = await<Status>(loop, [&](auto done) {
         vfs = std::make_unique<client::Vfs>(loop, cluster.transport(), Prng(system_random()), its);
@@ -68,12 +72,14 @@ Status serve_mount(Cluster& cluster,
     });
     if (status.is_ok()) {
         fusefs::Session session(loop, cluster.transport(), *vfs, options, guard);
+        loop.run_and_wait([&] { mounted = &session; });
         status = session.mount();
         if (status.is_ok()) {
             serve_until_unmounted(session);
             status = await<Status>(loop, [&](auto done) { vfs->stop(kStopPatience, done); });
         }
         session.unmount();
+        loop.run_and_wait([&] { mounted = nullptr; });
     }
     loop.run_and_wait([&] { vfs.reset(); });
     return status;

@@ -305,7 +305,8 @@ int list_clients(Call& call) {
         as_table("SESSION=id HOST=host MOUNT=mount KEY=key STATE=state CONNECTED=connected "
                  "OPEN=open_files OPS/S=ops_per_s SILENT=last_heard_ms OWES=owes RELEASE=release "
                  "UNWRITTEN=unwritten_bytes STALLED=stalled_ms KERNEL=kernel "
-                 "RESTARTABLE=restarts_after_crash INOTIFY_LAG=inotify.lag_ms"));
+                 "RESTARTABLE=restarts_after_crash INOTIFY_LAG=inotify.lag_ms "
+                 "IGNORES_SYNC=ignores_syncfs"));
 }
 
 int evict_client(Call& call) { return call.tell("DELETE /sessions/*", record_text); }

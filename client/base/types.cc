@@ -73,6 +73,7 @@ std::string ClientStatus::text() const {
         recovery_pending,
         metadata_bytes,
         metadata_evicted_bytes);
+    if (!ignores_syncfs.empty()) lines += "syncfs does not wait: " + ignores_syncfs + "\n";
     for (const FenceStatus& fence : fences) lines += "fenced: " + fence.text() + "\n";
     for (const InodeId ino : marked)
         lines += "marked: inode " + ino.to_string() + " has lost data\n";

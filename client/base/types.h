@@ -377,6 +377,7 @@ struct ClientStatus {
     uint64_t recalls_waited_out = 0;  // the kernel did not obey before its time was over
     std::string leader;               // address, "" = not known now
     std::string refusal;              // why the metads do not let it in; "" = they do
+    std::string ignores_syncfs;       // why sync(2) does not wait for it; "" = it does
     bool lease_valid = false;
     uint64_t open_inodes = 0;
     uint64_t open_handles = 0;

@@ -18,6 +18,7 @@ void KernelSync::start(RealLoop& loop, const InitFlags& flags, const Task& teste
         if (created) trigger_ = std::move(*created);
         obstacle_ = created.status();
     }
+    session_.vfs().parts().why_ignores_syncfs = [this] { return std::string(obstacle().text()); };
     const bool is_read_only = (session_.options().mount_flags & MS_RDONLY) != 0;
     if (!trigger_ || (is_read_only && mappers_.empty()) || trigger_->admits()) return tested();
     trigger_->wait(tested);
@@ -43,6 +44,7 @@ void KernelSync::log_obstacle() {
 }
 
 void KernelSync::end() {
+    session_.vfs().parts().why_ignores_syncfs = nullptr;
     if (trigger_) trigger_->end();
 }
 

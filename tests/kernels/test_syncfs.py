@@ -110,6 +110,8 @@ def test_without_a_trigger_private_directories_need_an_option(mount, kernel, opt
     client = mount(kernel, options=options, wrapper=WITHOUT_HANDLES)
     client.await_log("do not wait for this mount, because it cannot open its own files by handle")
     assert "by handle" in figures(client)["ignores_syncfs"]
+    sh(f"cat {client.path}/.lumeofs/mount", "^syncfs does not wait: .*by handle")
+    until(lambda: "by handle" in sh(f"{BUILD}/bin/lumeofs client list --dir $STATE"))
     assert has_private_directories(client.path) == bool(options)
 
 

@@ -89,6 +89,7 @@ Json traffic_json(const ClientTraffic& traffic, Nanos now) {
             {"stalled_on", Json::unless_empty(traffic.stalled_on)},
             {"kernel", Json::unless_empty(traffic.kernel)},
             {"restarts_after_crash", traffic.kernel.empty() ? Json() : Json(traffic.restarts)},
+            {"ignores_syncfs", Json::unless_empty(traffic.ignores_syncfs)},
             {"lost_in_crash", known(traffic.lost_in_crash)},
             {"inotify", watch}};
 }

@@ -28,6 +28,7 @@ struct ClientTraffic {
     std::string release;        // empty until it has reported
     std::string kernel;         // escaped; empty: not a mount
     bool restarts = false;      // after a crash
+    std::string ignores_syncfs;  // the cause, escaped
     Counter read, written, operations;
     uint64_t open_files = 0;  // by programs
     uint64_t unwritten_bytes = 0;
@@ -60,6 +61,7 @@ struct ClientTraffic {
         release = renewal.release.substr(0, kReleaseMax);
         kernel = excerpt(renewal.kernel, kReleaseMax);
         restarts = renewal.restarts;
+        ignores_syncfs = excerpt(renewal.ignores_syncfs, kCauseMax);
         watch.reset();
         if (renewal.watch) {
             watch = *renewal.watch;
