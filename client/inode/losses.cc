@@ -328,17 +328,18 @@ Status Losses::tell_write(const Handle& file) {
     Status status = file.is_lost() ? dead_handle() : lost_earlier(entry->error);
     // Further pieces of the same data may still fail.
     for (const LossKind kind : kExposures) stop_fencing(exposed_, kind, file.ino, file.id);
-    reported(file);
+    if (!file.is_lost()) keep_readable(file.ino);
     if (!end_fences(file)) lost_.erase(key);
     return status;
 }
 
-// The mark of a lost file does not wait for a report, so a report does not change it.
-void Losses::reported(const Handle& file) {
-    const LossEntry* mark = mark_of(file.ino);
-    if (!mark || file.is_lost() || !file.may_output()) return;
+// Its program has been told, or has written bytes that it may sync. The mark of a lost file waits
+// for neither, so its handles do not call this.
+void Losses::keep_readable(InodeId ino) {
+    const LossEntry* mark = mark_of(ino);
+    if (!mark || !mark->has(LossEntry::kOutput)) return;
     const auto flags = static_cast<uint8_t>(mark->flags & ~LossEntry::kOutput);
-    lost_.put({LossKind::mark, file.ino}, {flags, mark->error, mark->number});
+    lost_.put({LossKind::mark, ino}, {flags, mark->error, mark->number});
 }
 
 bool Losses::end_fences(const Handle& file) {
@@ -359,7 +360,7 @@ Status Losses::tell_fsync(const Handle& file) {
     if (status.is_ok()) return status;
     lost_.erase({LossKind::sync_error, file.ino, file.id});
     lost_.erase({LossKind::write_error, file.ino, file.id});
-    reported(file);
+    if (!file.is_lost()) keep_readable(file.ino);
     end_fences(file);
     return status;
 }
@@ -404,7 +405,7 @@ Status Losses::check_unmount() const {
 // A database that goes on writing must still learn of the lost blocks from its next fsync.
 void Losses::rewritten(InodeId ino, bool wholly) {
     if (lost_.all().empty()) return;
-    if (wholly || !has_unaware_writer(ino)) forget_mark(ino);
+    wholly || !has_unaware_writer(ino) ? forget_mark(ino) : keep_readable(ino);
     if (!wholly) return;
     lost_.erase({LossKind::open_error, ino});
     forget_sync_error(ino);

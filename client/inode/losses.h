@@ -131,7 +131,7 @@ private:
     bool is_fenced_for(const Caller& caller, InodeId ino) const;  // for its data
     bool end_fences(const Handle& file);                          // false: it had none
     void put_error(const LossKey& key, uint8_t flags, Errc error);
-    void reported(const Handle& file);
+    void keep_readable(InodeId ino);
     void fail_barriers(Errc error);
     Status take(const LossKey& key);
 

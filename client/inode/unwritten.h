@@ -14,7 +14,8 @@
 // pieces may still be in flight when that ends.
 //
 // The file is an *output* from when a handle that can only write, and does not append, has opened
-// it empty, until it is synced or another mount has changed it. So an output has no synced byte.
+// it empty, until it is synced, another writer finds data in it, or another mount has changed it.
+// A successor process does not know this. So an output has no synced byte.
 // Pure; guarded by its inode.
 #pragma once
 

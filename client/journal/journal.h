@@ -9,7 +9,7 @@
 //   J4  A replay records all that it restores before it sends anything, so it can crash and repeat.
 //   J5  A journal that is damaged, or has crashed its clients, is not continued.
 //   J6  Its writes take at most 6 times the limit of dirty data. Further ones wait for a commit.
-//       While a record is missing for lack of memory, nothing returns from memory.
+//       While a record is missing for lack of memory, no later call returns from memory.
 //
 // docs/design/HANDOVER.md lists the records. single-thread: the loop.
 #pragma once

@@ -234,8 +234,9 @@ void OpenFiles::add_handle(const InodePtr& inode,
     if (created.data_pending || (file->writer && changes_.acks().reopen_new(inode, caller.pid)))
         inodes_.losses().buffered(caller, *file, (flags & OpenMode::kAppend) == 0);
     auto answer = [=, this](bool keep_cache) {
-        if (file->may_output() && leases_.knows_attr(*inode) && inode->shown().size == 0)
-            inode->unwritten.output_began();
+        const bool is_empty = leases_.knows_attr(*inode) && inode->shown().size == 0;
+        if (file->may_output() && is_empty) inode->unwritten.output_began();
+        if (file->writer && !is_empty) inode->unwritten.output_ended();
         meta_.recorder().file_changed(inode);
         // Its reads may all be served by the kernel.
         constexpr uint32_t kNoReader = OpenMode::kAccess | OpenMode::kNoAtime | OpenMode::kInternal;

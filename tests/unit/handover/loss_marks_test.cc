@@ -130,13 +130,15 @@ TEST_CASE("nobody reads an output that has lost data, until it is written anew o
 
 TEST_CASE("a file with a synced byte stays readable, and keeps its time (L5)") {
     for (const Cause cause : causes(Cause::ended_session)) {
-        for (const std::string sync : {"fsync", "barrier", "another host", "only a reader"}) {
+        for (const std::string sync :
+             {"fsync", "barrier", "another host", "close", "only a reader"}) {
             CAPTURE(cause);
             CAPTURE(sync);
             Losing t;
             t.close(t.lose_output(cause, [&] {
                 if (sync == "barrier") REQUIRE(t.mount->sync_all().is_ok());
                 if (sync == "another host") t.rewrite(t.other, 0);
+                if (sync == "close") t.rewrite(*t.mount, 0);
                 if (sync == "only a reader") t.elsewhere(t.file);
                 if (sync != "fsync") return;
                 const HandleId second = t.mount->open(t.file, 0)->handle;
@@ -156,6 +158,11 @@ TEST_CASE("an output stays readable if its program has been told of a failed wri
     Losing t;
     const HandleId handle = t.lose_output(Cause::write_back);
     SUBCASE("by a write") { CHECK(t.mount->write(handle, 0, kOneByte).code() == Errc::fbig); }
+    SUBCASE("or if another descriptor has synced new bytes") {
+        const HandleId second = t.mount->open(t.file, kWriteOnly | OpenMode::kAppend)->handle;
+        t.append(second);
+        t.close(second);
+    }
     SUBCASE("by an fsync") { CHECK(t.mount->fsync(handle).code() == Errc::fbig); }
     t.close(handle);
     t.settle();
