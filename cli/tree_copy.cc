@@ -192,8 +192,11 @@ private:
         if (to.path.size() >= kMaxPathBytes) return Status(Errc::nametoolong);
         LFS_ASSIGN(const TreeEntry source, reading(from.path, from_.find(from, false)));
         if (source.attr.ino == top_.attr.ino) {
+            // The workers may change its time between any two lookups.
             LFS_ASSIGN(const TreeEntry top, to_.find({top_.path}, true));
-            if (is_same_inode(source, top))
+            LFS_ASSIGN(const TreeEntry later, reading(from.path, from_.find(from, false)));
+            if (source.attr.ctime_ns <= top.attr.ctime_ns &&
+                top.attr.ctime_ns <= later.attr.ctime_ns)
                 return Status(Errc::inval, "cannot copy a directory into itself");
         }
         if (S_ISDIR(source.attr.mode)) {

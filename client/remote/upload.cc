@@ -124,7 +124,7 @@ private:
         const Path hidden(at_.parent, fmt::format(".lumeofs-upload-{:016x}", system_random()));
         const bool can_rename = stage_ == at_.parent && has_same_policy && now.nlink <= 1 &&
                                 (parent.flags & InodeFlags::kProtected) == 0 &&
-                                copy_attributes(now, staged.attr).is_ok() &&
+                                copy_attributes(now, staged.attr).is_ok() && sync(staged).is_ok() &&
                                 fs_.link(staged.attr.ino, hidden).is_ok();
         if (!can_rename)
             return in_.call<Status>(&Vfs::replace_contents, staged.handle, target.handle);
