@@ -7,6 +7,7 @@
 #include <string>
 
 #include "common/base/bytes.h"
+#include "common/base/result.h"
 #include "common/env/real_loop.h"
 
 namespace lumeofs::fusefs {
