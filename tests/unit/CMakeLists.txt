@@ -48,7 +48,7 @@ lumeo_unit(raft metad/raft LINKS lumeo_raft)
 lumeo_unit(consensus metad/consensus MESSAGES LINKS lumeo_consensus lumeo_simdisk)
 lumeo_unit(namespace metad/namespace MESSAGES LINKS lumeo_namespace lumeo_simsqlite)
 lumeo_unit(placement metad/placement LINKS lumeo_placement)
-lumeo_unit(metad_service metad/service MESSAGES LINKS lumeo_metad_admin
+lumeo_unit(metad_service metad/service MESSAGES LINKS lumeo_metad_admin lumeo_simsqlite
     LONG_CASE "a new leader of 300?000 chunks*")
 lumeo_test(unit_metad_service_large unit LONG unit
     COMMAND $<TARGET_FILE:unit_metad_service> --no-skip "-tc=*1\\,000\\,000 chunks*")
