@@ -117,7 +117,10 @@ void Request::error(const Status& status) {
     }
     if (status.code() == Errc::stale) session_.stale_retries().failed(caller_.pid);
     const bool is_abandoned = status.code() == Errc::intr && fuse_req_interrupted(req_) == 0;
-    const int number = to_errno(is_abandoned ? facts_.if_abandoned : status.code());
+    // A call that the end of the mount overtakes fails as the later ones do.
+    const bool has_ended = status.code() == Errc::canceled && session_.stopping();
+    const int number =
+        has_ended ? ENOTCONN : to_errno(is_abandoned ? facts_.if_abandoned : status.code());
     if (watched_) watched_->error = number;
     fuse_reply_err(take(), number);
 }
