@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <cstdlib>
 
+#include "common/env/mount_table.h"
 #include "common/env/whole_file.h"
 #include "fuse/nodes/own_mount.h"
 
@@ -54,13 +55,26 @@ void write_two_pages(int file, Arming& arming) {
     arming.is_over = true;
 }
 
+// The mount may have been moved, or have left only a bind mount.
+std::string present_mount_point(const Arming& arming) {
+    const std::vector<HostMount> table = read_mount_table();
+    for (const HostMount& mount : table) {
+        if (mount.device == arming.device && mount.root == "/" &&
+            mount_at(table, mount.point) == &mount)
+            return mount.point;
+    }
+    return arming.mount_point;
+}
+
 }  // namespace
 
 // Through a copy of the mount, or umount(8) would find it busy.
 int TriggerCalls::enter(Arming& arming) {
     if (root_) return 0;
     arming.step = "it cannot copy its mount point";
-    const OwnedFd copy(copy_mount(arming.mount_point));
+    OwnedFd copy(copy_mount(arming.mount_point));
+    if (!copy || !is_on(copy.get(), arming.device))
+        copy = OwnedFd(copy_mount(present_mount_point(arming)));
     if (!copy) return errno;
     if (!is_on(copy.get(), arming.device)) return ENODEV;
     // OwnFiles makes the kernel discard the root's attributes, and a new mount has none before.

@@ -83,6 +83,21 @@ def test_syncfs_waits_through_a_crash_and_after_an_upgrade(mount, kernel):
     until(lambda: has_private_directories(client.path))
 
 
+@pytest.mark.parametrize("kernel", ["running"])
+def test_syncfs_waits_for_a_bind_mount_that_has_outlived_the_original(mount, kernel):
+    client = mount(kernel)
+    original, client.path = client.path, Path(tempfile.mkdtemp(dir=client.path.parent))
+    sh(f"mount --bind {original} {client.path}; umount --internal-only {original}")
+    try:
+        with open_leased(client) as file:
+            crash(client)  # its successor must find the mount
+            assert_waits(client, file, lambda: LIBC.syncfs(file.fileno()))
+        assert figures(client)["ignores_syncfs"] is None
+    finally:
+        sh(f"mount --bind {client.path} {original}; umount --internal-only -l {client.path}")
+        client.path = original
+
+
 def test_the_kernels_own_request_runs_the_barrier(mount):
     client = mount("7.4")
     assert client.negotiated()["flags2"] & 1 << 12
