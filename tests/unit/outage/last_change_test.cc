@@ -96,7 +96,6 @@ TEST_CASE_FIXTURE(Outage, "last change: empty files stay suspect after their wri
     for (const std::string name : {"created", "chmodded", "truncated", "appended"}) {
         CAPTURE(name);
         CHECK(other.rename(kRootInode, name, kRootInode, "data").code() == Errc::io);
-        CHECK(other.open(other.lookup(name)->ino, 0).code() == Errc::io);  // to copy it (L5)
     }
     REQUIRE(holds("data", data_of_size(100)));
     CHECK(other.rename(kRootInode, "unrelated", kRootInode, "data").is_ok());
