@@ -86,7 +86,7 @@ struct Held {
     bool grower = false;  // allocated since the last clean release
     // A write beyond the size has failed: a commit is to cut what is left of it.
     bool tail_failed = false;
-    uint64_t written_end = 0;  // how far bytes are on the chunkds, or the size was set
+    uint64_t written_end = 0;   // how far bytes are on the chunkds, or the size was set
     uint64_t reserved_end = 0;  // of the zeros of Inode::reserve(), until all is committed
     bool reserves_tail() const { return reserved_end > size; }
 

@@ -26,7 +26,7 @@ public:
     bool send_marks();
     void when_marks_sent(Task done);
 
-    std::vector<InodeId> marked() const;      // the first that only this mount knows
+    std::vector<InodeId> marked() const;  // the first that only this mount knows
 
 private:
     bool is_settled(InodeId ino) const;

@@ -24,10 +24,10 @@ struct ClientTraffic {
         ReportedRate rate;
     };
 
-    bool has_reported = false;  // to this leader
-    std::string release;        // empty until it has reported
-    std::string kernel;         // escaped; empty: not a mount
-    bool restarts = false;      // after a crash
+    bool has_reported = false;   // to this leader
+    std::string release;         // empty until it has reported
+    std::string kernel;          // escaped; empty: not a mount
+    bool restarts = false;       // after a crash
     std::string ignores_syncfs;  // the cause, escaped
     Counter read, written, operations;
     uint64_t open_files = 0;  // by programs
