@@ -145,10 +145,13 @@ TEST_CASE("a file with a synced byte stays readable, and keeps its time (L5)") {
                 REQUIRE(t.mount->fsync(second).is_ok());
                 t.close(second);
             }));
-            const FileTime mtime = t.other.lookup("new")->mtime;
+            // The time of the last write may yet be committed, but no later one.
+            const Nanos closed_at = t.mount->vfs->parts().meta().cluster_now();
+            const Nanos earliest = t.other.lookup("new")->mtime.ns();
             t.settle();
             CHECK(t.other.open(t.file, 0).is_ok() == (sync != "only a reader"));
-            CHECK(t.other.lookup("new")->mtime == mtime);
+            CHECK(t.other.lookup("new")->mtime.ns() >= earliest);
+            CHECK(t.other.lookup("new")->mtime.ns() <= closed_at);
             t.check_marked(t.other);
         }
     }
