@@ -331,7 +331,10 @@ void Mount::sync_all(const Caller& caller, StatusDone done) {
 }
 
 void Mount::flush_all(const Task& done) {
-    for (const auto& [ino, inode] : inodes_.all()) inode->unwritten.output_ended();
+    for (const auto& [ino, inode] : inodes_.all()) {
+        inode->unwritten.output_ended();
+        meta_.recorder().file_changed(inode);
+    }
     flusher_.flush_each(Inodes::Table(inodes_.all()), done);
 }
 

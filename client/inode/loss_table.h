@@ -42,9 +42,9 @@ struct LossKey {
 };
 
 struct LossEntry {
-    // Release 0.4.0 has used 4.
     static constexpr uint8_t kWriteOnly = 1;  // exposure: its handle is, and its loss would fence
     static constexpr uint8_t kOfNames = 2;    // fence, sync_error: a directory operation was lost
+    static constexpr uint8_t kReported = 4;   // fence of release 0.4.0: the last write has failed
     static constexpr uint8_t kOfWriter = 8;   // sync_error: its handle can still write
     static constexpr uint8_t kKeepsPending = 16;  // mark: InodeFlags::kDataPending stays too
     static constexpr uint8_t kOutput = 32;        // exposure, mark: see L5

@@ -92,11 +92,10 @@ void Losses::logged_creation(const Caller& caller,
 }
 
 // The author is the opener: that is the shell which goes on after a program has written.
-void Losses::buffered(const Caller& caller, const Handle& file, bool marks) {
+void Losses::buffered(const Caller& caller, const Handle& file, LossKind kind) {
     if (caller.recovers) return;
     uint8_t flags = has_name(file) ? flags_of(file) : 0;
     if (file.may_output() && file.inode->unwritten.is_output()) flags |= LossEntry::kOutput;
-    const LossKind kind = marks ? LossKind::data : LossKind::appends;
     exposed_.put({kind, file.ino, file.id, 0, file.author.value_or(caller.author)},
                  {.flags = flags, .number = file.inode->last_change()});
 }
@@ -277,7 +276,19 @@ bool Losses::is_fenced_for(const Caller& caller, InodeId ino) const {
     });
 }
 
-Status Losses::admit(const Caller& caller, Act act, InodeId subject) {
+// A rename in a private directory can precede the loss of its file's data. The program's next
+// attempt then has to replace that file, which destroys no synced byte.
+bool Losses::is_last_lost_output(const Caller& caller, InodeId ino) const {
+    const LossEntry* mark = mark_of(ino);
+    const auto is_of_another = [&](const auto& fence) {
+        return (fence.first.ino != ino || fence.second.has(LossEntry::kOfNames)) &&
+               binds(policy_, fence.first.author, caller.author);
+    };
+    return mark && mark->has(LossEntry::kOutput) &&
+           std::ranges::none_of(lost_.of(LossKind::fence), is_of_another);
+}
+
+Status Losses::admit(const Caller& caller, Act act, InodeId subject, InodeId victim) {
     if (caller.recovers || lost_.all().empty()) return {};
     const LossEntry* mark = mark_of(subject);
     if (mark && act == Act::read && mark->has(LossEntry::kOutput)) return marked_file(Errc::io);
@@ -287,7 +298,7 @@ Status Losses::admit(const Caller& caller, Act act, InodeId subject) {
     }
     const bool is_own = is_fenced_for(caller, subject);
     if (act == Act::read) return is_own ? fenced() : Status();
-    if (act == Act::remove && is_own) return {};
+    if ((act == Act::remove && is_own) || is_last_lost_output(caller, victim)) return {};
     for (const auto& [author, stopped] : distinct_fences()) {
         if (stopped != act || !binds(policy_, author, caller.author)) continue;
         ++counts_.late_errors;
@@ -497,6 +508,8 @@ void Losses::visit(const LossTable::Watcher& visitor) const {
 
 void Losses::restore(const LossKey& key, LossEntry entry) {
     if (key.kind == LossKind::fence && policy_ == OnLoss::go_on) return;
+    if (key.kind == LossKind::fence && entry.has(LossEntry::kReported))
+        return lost_.put({LossKind::write_error, key.ino, key.handle}, {0, entry.error});
     if (key.kind == LossKind::fence) entry.number = 0;
     (is_exposure(key.kind) ? exposed_ : lost_).put(key, entry);
 }

@@ -15,7 +15,7 @@
 //
 // The file is an *output* from when a handle that can only write, and does not append, has opened
 // it empty, until it is synced, another writer finds data in it, or another mount has changed it.
-// A successor process does not know this. So an output has no synced byte.
+// So an output has no synced byte. The journal keeps this state together with the write lease.
 // Pure; guarded by its inode.
 #pragma once
 

@@ -255,6 +255,7 @@ Journal::FileState Journal::FileState::of(const Inode& inode) {
             changes.mark(),
             inode.lease.shared(),
             changes.was_closed_early(),
+            changes.is_output(),
             inode.held->gathered,
             inode.held->requested};
 }

@@ -84,6 +84,7 @@ private:
         PendingMark mark = PendingMark::ending;
         bool is_shared = false;
         bool is_closed = false;
+        bool is_output = false;
         SetAttrs gathered;
         SetAttrs requested;
 

@@ -180,7 +180,7 @@ void Attributes::setattr(const Caller& caller,
     if (!inode) return set(caller, ino, attrs, std::move(done));
     if (may_gather(caller, *inode, attrs)) {
         gather(inode, attrs);
-        inodes_.losses().buffered(caller, *inodes_.handle(inode->last_writer), false);
+        inodes_.losses().buffered(caller, *inodes_.handle(inode->last_writer), LossKind::appends);
         return done(inode->shown());
     }
     if (inode->opens.may_be_closed()) flusher_.skip_empty_commit(inode);

@@ -89,11 +89,9 @@ Changes::Phase Changes::check(const ChangePtr& change) {
     Losses& losses = inodes_.losses();
     Status may = losses.check_names_since(change->began);
     if (const std::optional<Losses::Act> act = act_of(change->op); act && may.is_ok()) {
-        may = losses.admit(change->caller, *act, change->victim);
-        if (!may.is_ok() && !change->victim && change->op.AsUnlink()) {
-            find_victim(change);  // the fence may spare it
-            return Phase::suspended;
-        }
+        may = change->op.AsUnlink() ? losses.admit(change->caller, *act, change->victim)
+                                    : losses.admit(change->caller, *act, {}, change->victim);
+        if (!may.is_ok() && !change->victim && find_victim(change, may)) return Phase::suspended;
     }
     if (!may.is_ok()) {
         change->done({may, {}});
@@ -198,14 +196,19 @@ Changes::Phase Changes::submit(const ChangePtr& change) {
 
 // --- their parts
 
-void Changes::find_victim(const ChangePtr& change) {
+// A fence may spare the file that a change removes or replaces. False: it does neither.
+bool Changes::find_victim(const ChangePtr& change, const Status& fenced) {
     const auto* unlink = change->op.AsUnlink();
-    names_.lookup({}, InodeId{unlink->parent}, unlink->name, [=, this](const auto& found) {
+    const auto* rename = change->op.AsRename();
+    if (!unlink && (!rename || rename->flags != 0)) return false;
+    const InodeId dir{unlink ? unlink->parent : rename->new_parent};
+    names_.lookup({}, dir, unlink ? unlink->name : rename->new_name, [=, this](const auto& found) {
         const Result<Attr> attr = attr_of(found);
-        if (!attr) return change->done({attr.status(), {}});
+        if (!attr) return change->done({unlink ? attr.status() : fenced, {}});
         change->victim = attr->ino;
         run(change);
     });
+    return true;
 }
 
 void Changes::after_data(const ChangePtr& change,
@@ -224,7 +227,8 @@ void Changes::after_data(const ChangePtr& change,
 void Changes::after_data(const ChangePtr& change, InodeId ino, const Task& then) {
     const InodePtr file = planted_bug("client.name_before_data") ? nullptr : inodes_.find(ino);
     const auto written = [=, this](const Status& flushed) {
-        const Status may = inodes_.losses().admit(change->caller, Losses::Act::rename, ino);
+        const Status may =
+            inodes_.losses().admit(change->caller, Losses::Act::rename, ino, change->victim);
         const Status status = may.is_ok() ? flushed : may;
         status.is_ok() ? then() : change->done({status, {}});
     };

@@ -91,7 +91,7 @@ private:
         bool is_bulk = false;
         InodeId directory = {};  // whose lease may cover a change of attributes
 
-        InodeId victim = {};  // of an unlink; known only if fenced
+        InodeId victim = {};  // of an unlink or rename; known only if fenced
         size_t leases_tried = 0;
         bool lease_refused = false;
         Phase next_data_phase = Phase::write_data;  // the earlier ones are not repeated
@@ -118,7 +118,7 @@ private:
                     const std::string& name,
                     const Task& then);
     void after_data(const ChangePtr& change, InodeId ino, const Task& then);
-    void find_victim(const ChangePtr& change);
+    bool find_victim(const ChangePtr& change, const Status& fenced);
     void watch_for_bulk(Change& change);
     void commit(const ChangePtr& change);
     std::optional<LogPlan> plan_of(const Change& change) const;

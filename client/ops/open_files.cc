@@ -231,8 +231,10 @@ void OpenFiles::add_handle(const InodePtr& inode,
         const InodeId dir = names_.cache().leased_under(file->ino);
         inodes_.losses().logged_creation(caller, *file, dir, names_.log().position_of(file->ino));
     }
-    if (created.data_pending || (file->writer && changes_.acks().reopen_new(inode, caller.pid)))
-        inodes_.losses().buffered(caller, *file, (flags & OpenMode::kAppend) == 0);
+    if (created.data_pending || (file->writer && changes_.acks().reopen_new(inode, caller.pid))) {
+        const bool appends = (flags & OpenMode::kAppend) != 0;
+        inodes_.losses().buffered(caller, *file, appends ? LossKind::appends : LossKind::data);
+    }
     auto answer = [=, this](bool keep_cache) {
         const bool is_empty = leases_.knows_attr(*inode) && inode->shown().size == 0;
         if (file->may_output() && is_empty) inode->unwritten.output_began();

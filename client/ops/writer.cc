@@ -189,8 +189,9 @@ void Writer::accept(const Caller& caller,
     }
     const bool is_through = writes_through(*file, job);
     losses_.rewritten(inode->ino, false);
+    const bool adds_to_log = job.at_end && (file->flags & OpenMode::kTruncate) == 0;
     if (!is_through)
-        losses_.buffered(caller, *file, !job.at_end || (file->flags & OpenMode::kTruncate) != 0);
+        losses_.buffered(caller, *file, adds_to_log ? LossKind::appends : LossKind::data);
     flusher_.account(inode);
     leases_.note_write(*inode, size);
     if (is_through) return write_through(caller, file, job, done);
@@ -258,7 +259,7 @@ bool Writer::reserve_in_memory(const Caller& caller,
     }
     inode->unwritten.was_no_append();
     recorder.file_changed(inode);
-    losses_.buffered(caller, file, true);
+    losses_.buffered(caller, file, LossKind::data);
     flusher_.account(inode);
     return true;
 }
@@ -293,6 +294,7 @@ void Writer::fsync(const Caller& caller, const HandlePtr& file, bool datasync, S
     };
     if (file->inode->is_lost()) return tell(ok_status());
     if (!planted_bug("client.synced_file_is_output")) file->inode->unwritten.output_ended();
+    meta_.recorder().file_changed(file->inode);
     flusher_.flush(file->inode, datasync, std::move(tell));
 }
 

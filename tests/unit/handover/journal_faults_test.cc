@@ -109,6 +109,24 @@ TEST_CASE("a file that another host writes during a crash goes to the recovery d
     });
 }
 
+TEST_CASE("an output that outlives a crash is closed by a later loss, unless it was synced (L5)") {
+    for (const bool is_synced : {false, true}) {
+        CAPTURE(is_synced);
+        Crashing t;
+        const Crashing::File file = t.create(kRootInode, "out", Crashing::kWrite);
+        t.write(file, 0, kOurs);
+        t.cluster.run_for(kDirtyAgeMax);
+        if (is_synced) t.fsync(file);
+        crash_now(t);
+        t.write(file, kOurs.size(), kOurs);
+        stop_for_long(t, [&] { REQUIRE(t.other.set_mode(file.ino, 0644).is_ok()); });
+        t.close(file);
+        CHECK(t.take_error() == Errc::io);
+        aftermath(t);
+        CHECK(t.other.open(file.ino, 0).is_ok() == is_synced);
+    }
+}
+
 TEST_CASE("a name that another host takes during a crash sets the rest of the log aside") {
     compare_with_stopped([](Crashing& t, const Absence& absence) {
         const InodeId dir = t.private_directory("dir");

@@ -60,6 +60,28 @@ TEST_CASE("a service that repeats its save succeeds once a full cluster has room
     CHECK(t.refused(kAuthor) == kNoCall);
 }
 
+TEST_CASE("a service replaces the output that it had renamed before a lack of space (L6)") {
+    for (const bool was_synced : {false, true}) {
+        CAPTURE(was_synced);
+        Losing t;
+        t.as(kAuthor);
+        const HandleId handle = t.create_new(t.dir, kWriteOnly);
+        t.append(handle);
+        REQUIRE(t.mount->rename(t.dir, "new", t.dir, "state").is_ok());
+        REQUIRE((was_synced ? t.mount->fsync(handle) : t.mount->sync(t.dir)).is_ok());
+        REQUIRE(t.mount->write(handle, kPiece, pattern(1, 900'000)).is_ok());
+        t.cluster.fill_chunkds();
+        t.cluster.run_for(3 * kSecond);
+        REQUIRE(t.close(handle) == Errc::nospc);
+        t.cluster.empty_disks();
+        t.cluster.run_for(10 * kSecond);
+        CHECK(save(t) == Errc::io);
+        CHECK(t.mount->rename(t.dir, "new", t.dir, "unused").code() == Errc::io);
+        CHECK(t.mount->rename(t.dir, "new", t.dir, "state").is_ok() == !was_synced);
+        CHECK(t.refused(kAuthor) == (was_synced ? kNewNames : kNoCall));
+    }
+}
+
 TEST_CASE("a fence ends when its file is removed, emptied or touched, and not otherwise (L6)") {
     for (const bool appends : {false, true}) {
         for (const std::string end : {"remove", "empty", "touch", "remove elsewhere"}) {
@@ -200,6 +222,20 @@ TEST_CASE("a write that was waiting when its session ended reports the loss (L3)
     t.settle();
     CHECK(t.refused(kAuthor) == kNoCall);
     t.check_marked(t.other);
+}
+
+TEST_CASE("a fence that rested in release 0.4.0 becomes the error of the next write (L3)") {
+    Losing t;
+    const HandleId handle = t.lose_open_file(Cause::write_back, kWriteOnly);
+    t.settle();
+    t.replace_client([](wire::SavedClientT& state) {
+        for (const auto& record : state.losses->records) {
+            if (record->kind == static_cast<uint8_t>(client::LossKind::fence))
+                record->flags |= client::LossEntry::kReported;
+        }
+    });
+    CHECK(t.refused(kAuthor) == kNoCall);
+    CHECK(t.mount->write(handle, 0, kOneByte).code() == Errc::fbig);
 }
 
 }  // namespace
