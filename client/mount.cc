@@ -351,8 +351,10 @@ void Mount::on_recall(const wire::RecallT& recall) {
         return locks.on_recall(recall);
     if (recall.kind == Kind::executing || recall.kind == Kind::writing)
         return files.report_use(recall);
-    if (recall.kind != Kind::moved && recall.kind != Kind::removed)
+    if (recall.kind != Kind::moved && recall.kind != Kind::removed) {
+        pages.note_prefix_lease(recall);
         return appends.on_recall(recall);
+    }
     if (!options_.follow) return;
     wire::RecallAckT ack;
     ack.recall = recall.number;

@@ -44,11 +44,11 @@ bool Leases::knows_attr(const Inode& inode) const {
     return counts(inode) && inode.held->attr_known;
 }
 
-bool Leases::may_write_now(const Inode& inode, ChunkSpan span) const {
+bool Leases::may_write_now(const Inode& inode, ChunkSpan span, uint64_t first_byte) const {
     const bool covered =
         inode.lease.span().contains(span) || planted_bug("client.writes_outside_span");
-    return inode.lease.may_write() && covered && !inode.lease.is_exclusive() &&
-           !inode.lease.has_waiters() && meta_.lease_valid();
+    return inode.lease.may_write() && covered && first_byte >= inode.lease.first_byte() &&
+           !inode.lease.is_exclusive() && !inode.lease.has_waiters() && meta_.lease_valid();
 }
 
 // --- taking it
@@ -170,6 +170,8 @@ void Leases::acquire(const InodePtr& inode) {
                            inode->has_exclusive_pages() || !inode->lease.has_waiters() ||
                            inode->use.is_scattered();
     if (!needs_all) inode->lease.waiters().front().span.put(&op);
+    if (inode->lease.has_waiters() && !inode->lease.forgotten() && !inode->lease.has_yielded())
+        op.first_byte = inode->lease.waiters().front().first_byte;
     meta_.session_request(op,
                           [this, inode, times = inode->lease.returns()](const MetaAnswer& answer) {
                               inode->lease.request_answered();
@@ -198,6 +200,8 @@ void Leases::on_acquired(const InodePtr& inode, uint64_t returns_then, const Met
         return inode->adopt_grant(answer.reply, true);
     if (answer.reply.lease != wire::LeaseMode::write) return;
     if (inode->lease.reclaiming()) return end_reclaim(inode, answer.reply);
+    if (inode->lease.writes() && !inode->lease.writes_from_start())
+        return inode->lease.extended(answer.reply.first_byte);
     const Nanos now = loop_.now();
     const Nanos waited =
         inode->lease.has_waiters() ? now - inode->lease.waiters().front().since : 0;

@@ -50,10 +50,14 @@ public:
     // --- for operations
     bool counts(const Inode& inode) const;      // held for the whole file, and its time is not over
     bool knows_attr(const Inode& inode) const;  // without asking the leader
-    bool may_write_now(const Inode& inode, ChunkSpan span = {}) const;  // without waiting
+    // Without waiting. The arguments are those of a LeaseWaiter.
+    bool may_write_now(const Inode& inode, ChunkSpan span = {}, uint64_t first_byte = 0) const;
     // Runs `run` under the write lease; an error says why there is none.
-    void need_write(const InodePtr& inode, StatusDone run, ChunkSpan span = {}) {
-        queue(inode, {false, std::move(run), span});
+    void need_write(const InodePtr& inode,
+                    StatusDone run,
+                    ChunkSpan span = {},
+                    uint64_t first_byte = 0) {
+        queue(inode, {false, std::move(run), span, first_byte});
     }
     // Runs `run` with the file to itself, when all changes are flushed, or have failed; nobody else
     // begins until it calls `end`. `refused`: there is no lease, or it has ended by then.

@@ -5,6 +5,7 @@
 #include "client/coherence/pages.h"
 #include "client/inode/admission.h"
 #include "common/base/planted_bug.h"
+#include "common/wire/prefix_lease.h"
 
 namespace lumeofs::client {
 namespace {
@@ -17,12 +18,19 @@ constexpr Nanos kIdleLeaseKept = 10 * kSecond;
 // Reads from the kernel's pages are invisible here. More than this is too costly to fetch again.
 constexpr uint64_t kIdlePagesMax = uint64_t{4} << 20;
 
-std::vector<DataRange> all_but_queued(const KernelPages& pages) {
+std::vector<DataRange> all_but_queued(const KernelPages& pages, uint64_t from) {
     std::vector<DataRange> held;
     for (const KernelPages::Request& one : pages.queued()) {
         if (one.locked.length > 0 && is_waited_for(one.fate)) held.push_back(one.locked);
     }
-    return all_but(std::move(held), {0, kFileSizeLimit});
+    return all_but(std::move(held), {from, kFileSizeLimit - from});
+}
+
+// The writer of a file could cut it below the prefix, unless its lease is about to end.
+bool may_keep_prefix(const Inode& inode) {
+    if (inode.opens.has_mappers() || inode.is_lost() || inode.lease.forgotten()) return false;
+    return !inode.lease.writes() || (inode.pages.is_revoked() && !inode.lease.is_exclusive() &&
+                                     inode.held->size >= inode.pages.prefix_end());
 }
 
 // Under a lock its pages must be of one moment, which takes a sweep (A6).
@@ -53,9 +61,21 @@ void await_write_backs(const InodePtr& inode, const Task& make_room, const Task&
 
 }  // namespace
 
+void Pages::note_prefix_lease(const wire::RecallT& recall) {
+    if (const InodePtr inode = inodes_.find(InodeId{recall.ino}))
+        inode->pages.prefix_granted(page_start(recall.prefix_bytes));
+}
+
 void Pages::on_recall(const wire::RecallT& recall, const Task& again) {
-    const InodePtr inode = inodes_.find(InodeId{recall.ino});
+    const InodePtr inode = inodes_.find(wire::file_of_prefix_lease(InodeId{recall.ino}));
     if (!inode) return leases_.on_recall(recall);
+    if (inode->ino.value != recall.ino) {
+        const bool is_used = inode->pages.has_only_prefix() ||
+                             (inode->pages.has_sweep() && inode->pages.prefix_end() > 0);
+        inode->pages.prefix_ended();
+        if (!is_used || planted_bug("client.prefix_pages_stay")) return leases_.on_recall(recall);
+        return take_back(inode, [=, this] { leases_.on_recall(recall); });
+    }
     if (are_passed_on(*inode)) return;  // the leader repeats it to the successor
     KernelPages& pages = inode->pages;
     const bool drop = recall.kind == wire::RecallKind::drop;
@@ -74,7 +94,7 @@ void Pages::on_recall(const wire::RecallT& recall, const Task& again) {
     if (!drop && !revokes) return collect(inode, pass_on);
     const Task sweep = [=, this] {
         if (revokes) inode->pages.lease_revoked();
-        take_back(inode, pass_on);
+        take_back_end(inode, pass_on);
     };
     if (!recall.may_yield || !may_yield(*inode)) return sweep();
     if (inode->lease.yields_to(recall.number)) return leases_.on_recall(recall);
@@ -84,7 +104,8 @@ void Pages::on_recall(const wire::RecallT& recall, const Task& again) {
 bool Pages::may_yield(const Inode& inode) const {
     if (inode.opens.has_mappers() && locks_.has_any(inode.ino) && is_batched(inode)) return false;
     return inode.has_exclusive_pages() && !inode.pages.has_sweep() && inode.opens.handles() > 0 &&
-           (inode.lease.has_yielded() || (inode.lease.held() && !inode.lease.partial()));
+           (inode.lease.has_yielded() ||
+            (inode.lease.held() && !inode.lease.partial() && inode.lease.first_byte() == 0));
 }
 
 // A second recall that comes meanwhile is ignored: the leader repeats it. A live upgrade leaves the
@@ -183,7 +204,8 @@ void Pages::write_back(const InodePtr& inode, const Task& done) {
 void Pages::on_read_leases_gone() {
     ++read_lease_ends_;
     for (const auto& [ino, inode] : inodes_.all()) {
-        if (inode->pages.cover() == Cover::shared) drop_stale(inode);
+        inode->pages.prefix_ended();
+        if (inode->pages.is_covered() && !inode->has_exclusive_pages()) drop_stale(inode);
     }
     tick();
 }
@@ -311,6 +333,11 @@ void Pages::drop_inherited(const InodePtr& inode) {
 }
 
 void Pages::take_back(const InodePtr& inode, Task gone) {
+    inode->pages.prefix_ended();
+    take_back_end(inode, std::move(gone));
+}
+
+void Pages::take_back_end(const InodePtr& inode, Task gone) {
     KernelPages& pages = inode->pages;
     if (gone) pages.sweep_awaited(std::move(gone));
     if (!pages.sweep_requested()) return;
@@ -336,16 +363,19 @@ void Pages::close(const InodePtr& inode, Nanos patience) {
 }
 
 void Pages::sweep(const InodePtr& inode, Nanos patience) {
+    if (!may_keep_prefix(*inode)) inode->pages.prefix_ended();
+    const uint64_t from = inode->pages.prefix_end();
     inode->pages.invalidation_sent();
     const auto state = std::make_shared<Sweep>();
     watch(inode, state, patience);
     const Task swept = [=, this] {
         loop_.cancel(state->timer);
-        if (state->spoiled) {
+        if (!may_keep_prefix(*inode)) inode->pages.prefix_ended();
+        if (state->spoiled || inode->pages.prefix_end() < from) {
             inode->pages.sweep_repeated();
             return close(inode, std::min(2 * patience, kReadPatience));
         }
-        inode->retained.invalidated();
+        if (from == 0) inode->retained.invalidated();
         inode->lease.yield_ended();
         for (const Task& gone : inode->pages.sweep_ended()) gone();
         end_batch(inode);
@@ -358,7 +388,7 @@ void Pages::sweep(const InodePtr& inode, Nanos patience) {
     };
     // Older kernels, 6.1 among them, drop a page without waiting for its write-back. That may be
     // waiting for the buffer which the batch holds.
-    forget_(inode->ino, all_but_queued(inode->pages), [=, this] {
+    forget_(inode->ino, all_but_queued(inode->pages, from), [=, this] {
         await_write_backs(
             inode, [=, this] { end_batch(inode); }, swept);
     });

@@ -28,7 +28,7 @@ void Pages::read(const HandlePtr& file,
                  const Fetch& fetch,
                  const Done<ReadData>& done) {
     const InodePtr inode = file->inode;
-    const bool may_be_overtaken = !inode->pages.is_covered() || inode->pages.has_sweep();
+    const bool may_be_overtaken = !inode->pages.may_be_filled() || inode->pages.has_sweep();
     const auto go = [=, this](const Status& status) {
         if (!status.is_ok()) return done(status);
         if (inode->opens.has_mappers()) inode->pages.refilled(range, caller.pid);
@@ -79,7 +79,7 @@ void Pages::ended_early(const InodePtr& inode, uint64_t end, bool may_be_overtak
 
 // A plain write is never held for a sweep: its last page may be locked, or not.
 void Pages::begin_write(const InodePtr& inode, StatusDone go) {
-    if (inode->pages.is_covered()) return go(Status());
+    if (inode->pages.may_be_filled()) return go(Status());
     inode->pages.request_queued({{}, std::move(go), {}, true});
     advance_(inode);
 }
@@ -252,7 +252,7 @@ void Pages::cover_with_lease(const InodePtr& inode) {
 // We have a lease of our own that is strong enough.
 bool Pages::is_alone(const Inode& inode) const {
     return leases_.counts(inode) && !inode.lease.busy() &&
-           (!inode.opens.has_mappers() || inode.lease.writes());
+           (!inode.opens.has_mappers() || inode.lease.writes_from_start());
 }
 
 PageFacts Pages::facts_of(const Inode& inode) const {
@@ -343,9 +343,10 @@ bool Pages::may_have_stores(const Inode& inode) const {
 }
 
 void Pages::granted(const InodePtr& inode, Cover cover, const Status& status) {
+    const bool had_prefix = inode->pages.has_only_prefix();
     if (!inode->pages.lease_decided(status.is_ok() ? cover : Cover::none, loop_.now())) return;
     if (!inode->has_exclusive_pages() || !inode->lease.held()) {
-        inode->retained.invalidated();
+        if (!had_prefix) inode->retained.invalidated();
     } else {
         inode->pages.writes_refused(false);
         if (!inode->retained.is_current()) inode->retained.filled();

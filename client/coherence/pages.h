@@ -5,7 +5,8 @@
 //   I13  Two kernels never have a page that one of them may store into.
 //
 // The pages of an open file go before its lease does, unless the recall allows a *yield*
-// (inode/lease.h). Those of a closed file stay, and the next open compares their version
+// (inode/lease.h) or brings a prefix lease (common/wire/prefix_lease.h), which covers no mapping
+// that programs may store into. Those of a closed file stay, and the next open compares their version
 // (inode/retained_pages.h). The kernel serves a cached read without a request, so pages also go
 // when the session's leases expire.
 //
@@ -142,6 +143,7 @@ public:
     bool can_raise_sizes() const { return raise_ && !holds_reads_ && stale_.empty(); }
     void raise_size(InodeId ino, uint64_t size) { raise_(ino, size); }
 
+    void note_prefix_lease(const wire::RecallT& recall);  // in the order of their arrival
     // Of any lease. It is passed on, or to `again` if an append call may have begun meanwhile.
     void on_recall(const wire::RecallT& recall, const Task& again);
     // Leases that end without a recall. Other mounts do not wait for these sweeps; a program here
@@ -198,6 +200,7 @@ private:
     void prepare_yield(const InodePtr& inode, uint64_t recall, Task agreed, Task refused);
     void evict_expired();
     void take_back(const InodePtr& inode, Task gone = {});
+    void take_back_end(const InodePtr& inode, Task gone);  // the pages behind the prefix lease
     void end_batch(const InodePtr& inode);
     void drop_stale(const InodePtr& inode);
     void close(const InodePtr& inode, Nanos patience);

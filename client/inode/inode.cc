@@ -67,7 +67,7 @@ void Inode::adopt_grant(const wire::MetaReplyT& reply, bool shared) {
     const bool was_partial = lease.partial();
     const bool had_pages = has_exclusive_pages() && !retained.is_unknown();
     if (held) retained.lease_ended(PageVersion::of(held->attr));
-    lease.granted(reply.lease, shared, ChunkSpan::of(reply));
+    lease.granted(reply.lease, shared, ChunkSpan::of(reply), reply.first_byte);
     const uint64_t known_version = (held ? held->attr : last_attr).data_version;
     if (lease.partial() || !reply.attr || reply.attr->data_version != known_version)
         unwritten.output_ended();
@@ -83,6 +83,11 @@ void Inode::adopt_grant(const wire::MetaReplyT& reply, bool shared) {
     if (reply.attr) learn(*reply.attr);
     lease.partial() ? retained.invalidated() : retained.lease_began(PageVersion::of(held->attr));
     if (had_pages && (!retained.is_current() || !retained.outdated().empty())) pages_diverged();
+    // From now on this mount could cut the file below the prefix.
+    if (pages.has_only_prefix() && !pages.has_sweep() && !lease.partial()) {
+        pages.file_leased();
+        retained.filled();
+    }
     if (lease.writes()) pages.version_leased(held->attr.data_version);
     held->adopt_layout(reply);
     held->learn_quota(reply);

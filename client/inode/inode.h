@@ -83,7 +83,7 @@ struct Inode {
     bool has_exclusive_pages() const { return pages.cover() == KernelPages::Cover::exclusive; }
     // Programs may store into them, and nobody is told.
     bool may_store() const {
-        const bool is_ours = lease.writes() || lease.yielded() == wire::LeaseMode::write;
+        const bool is_ours = lease.writes_from_start() || lease.yielded() == wire::LeaseMode::write;
         return has_exclusive_pages() && is_ours && opens.has_mappers();
     }
     std::optional<PageVersion> page_version() const { return retained.version(clean_version()); }

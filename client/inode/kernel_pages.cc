@@ -12,7 +12,8 @@ PageStep KernelPages::next_step(const PageFacts& facts) const {
     if (queued_.empty() || phase_ > Phase::due || is_running_waiters_) return wait;
     const bool has_write = std::ranges::any_of(queued_, &Request::is_write);
     if (has_write && is_revoked_) return wait;
-    if (is_covered() || facts.is_lost) return serve;
+    if (may_be_filled() || facts.is_lost) return serve;
+    if (has_only_prefix() && has_sweep()) return wait;
     if (facts.are_reads_paused && !has_write) return wait;
     if (facts.lease_suffices) return use_file_lease;
     if (facts.is_cluster_stopped && may_serve_unleased(facts)) return serve_unleased;
@@ -68,14 +69,18 @@ std::vector<Task> KernelPages::write_back_ended(uint64_t number) {
 // --- leases
 
 bool KernelPages::lease_decided(Cover cover, Nanos now) {
-    if (is_covered()) return false;
-    cover_ = cover;
+    if (may_be_filled() || (has_only_prefix() && has_sweep())) return false;
+    cover_ = std::max(cover_, cover);
     since_ = now;
     return true;
 }
 
 void KernelPages::shared_recalled(uint64_t last_grant) {
     last_recalled_grant_ = std::max(last_recalled_grant_, last_grant);
+}
+
+void KernelPages::prefix_granted(uint64_t end) {
+    if (may_be_filled() && !has_sweep()) prefix_end_ = end;
 }
 
 void KernelPages::version_leased(uint64_t data_version) {
@@ -88,6 +93,7 @@ void KernelPages::pages_inherited(Cover cover) {
 }
 
 void KernelPages::last_handle_closed() {
+    prefix_ended();
     if (has_sweep()) return;
     cover_ = Cover::none;
     is_stale_ = is_overdrawn_ = false;
@@ -113,10 +119,10 @@ void KernelPages::invalidation_sent() {
 }
 
 std::vector<Task> KernelPages::sweep_ended() {
-    cover_ = Cover::none;
+    cover_ = prefix_end_ > 0 ? Cover::prefix : Cover::none;
+    valid_end_ = std::exchange(prefix_end_, 0);
     phase_ = Phase::serving;
     is_running_waiters_ = true;
-    valid_end_ = 0;
     unleased_version_.reset();
     bypasses_.clear();
     refills_.clear();

@@ -10,6 +10,9 @@
 //   draining      invalidation_sent  -> invalidating
 //   invalidating  sweep_ended        -> serving, without a cover; sweep_repeated -> draining
 //
+// A sweep for a recall spares the pages that a prefix lease covers (F10), and ends with that cover.
+// No request is served under it.
+//
 // Requests are still served while a sweep is due, so that a program can use a page that it has just
 // fetched. From then on they are queued. Pure; guarded by its inode.
 #pragma once
@@ -48,6 +51,7 @@ class KernelPages {
 public:
     enum class Cover : uint8_t {
         none,
+        prefix,     // a prefix lease
         shared,     // the read lease of the file's attributes
         exclusive,  // the file's own lease
     };
@@ -107,6 +111,8 @@ public:
     // Cover::none: it was refused. False: the pages are covered already.
     bool lease_decided(Cover cover, Nanos now);
     void shared_recalled(uint64_t last_grant);
+    void prefix_granted(uint64_t end);  // at a page's start; with the recall of the present cover
+    void prefix_ended() { prefix_end_ = 0; }
     void lease_revoked() { is_revoked_ = true; }
     void file_leased() { cover_ = Cover::exclusive; }  // requires: they are covered
     void writes_refused(bool are_refused) { are_writes_refused_ = are_refused; }  // by the volume
@@ -134,6 +140,9 @@ public:
     // --- state
     Cover cover() const { return cover_; }
     bool is_covered() const { return cover_ != Cover::none; }
+    bool has_only_prefix() const { return cover_ == Cover::prefix; }
+    bool may_be_filled() const { return cover_ > Cover::prefix; }
+    uint64_t prefix_end() const { return prefix_end_; }  // a sweep spares the earlier pages
     bool has_sweep() const { return phase_ != Phase::serving; }
     bool is_invalidating() const { return phase_ == Phase::invalidating; }
     bool is_sweep_awaited() const { return !sweep_waiters_.empty(); }
@@ -178,6 +187,7 @@ private:
     Nanos since_ = 0;
     uint64_t last_recalled_grant_ = 0;
     uint64_t valid_end_ = 0;
+    uint64_t prefix_end_ = 0;
     uint64_t failures_ = 0;
     Errc last_failure_ = Errc::ok;
     std::optional<uint64_t> unleased_version_;  // of the data that was served without a lease

@@ -22,6 +22,7 @@ LeaseStep Lease::next_step(const LeaseFacts& facts) const {
     if (waiters_.empty()) return has_yielded() && !facts.is_paused ? request_or_wait : idle;
     if (!writes()) return request_or_wait;
     if (!span_.contains(waiters_.front().span)) return begin_return;
+    if (waiters_.front().first_byte < first_byte_) return request_or_wait;
     return facts.is_session_valid ? run_waiter : wait;
 }
 
@@ -37,11 +38,12 @@ bool Lease::busy() const {
 
 // --- events
 
-void Lease::granted(wire::LeaseMode mode, bool shared, ChunkSpan span) {
+void Lease::granted(wire::LeaseMode mode, bool shared, ChunkSpan span, uint64_t first_byte) {
     mode_ = mode;
     yielded_ = wire::LeaseMode::none;
-    shared_ = shared || !span.whole();
+    shared_ = shared || !span.whole() || first_byte > 0;
     span_ = span;
+    first_byte_ = first_byte;
     standing_ = Standing::confirmed;
     if (phase_ == Phase::none) phase_ = Phase::held;
 }
@@ -81,6 +83,7 @@ void Lease::ended() {
     mode_ = wire::LeaseMode::none;
     shared_ = false;
     span_ = {};
+    first_byte_ = 0;
 }
 
 void Lease::leader_forgot() {

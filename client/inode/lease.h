@@ -11,6 +11,9 @@
 // A lease that ends after yield_agreed() is *yielded*: the leader still protects the kernel's
 // pages, and the lease is requested again at once (F9).
 //
+// A write lease may begin at a *first byte*, because other mounts keep the pages before it (F10). An
+// operation that needs those bytes requests them while the lease is held.
+//
 // Three things can happen in any of these phases:
 //   forgotten  The leader does not know the lease. It is requested again before anything else is
 //              sent for the file.
@@ -27,6 +30,7 @@
 // Pure; guarded by its inode.
 #pragma once
 
+#include <algorithm>
 #include <list>
 #include <optional>
 #include <set>
@@ -45,6 +49,7 @@ struct LeaseWaiter {
     bool exclusive = false;
     StatusDone run;  // with an error if the lease cannot be obtained
     ChunkSpan span = {};
+    uint64_t first_byte = 0;  // that it changes; kFileSizeLimit: it appends
     Nanos since = 0;
 };
 
@@ -85,7 +90,8 @@ public:
     // --- events of requests
     void request_sent() { is_requested_ = true; }
     void request_answered() { is_requested_ = false; }
-    void granted(wire::LeaseMode mode, bool shared, ChunkSpan span = {});
+    void granted(wire::LeaseMode mode, bool shared, ChunkSpan span = {}, uint64_t first_byte = 0);
+    void extended(uint64_t first_byte) { first_byte_ = std::min(first_byte_, first_byte); }
 
     // --- events of recalls
     void recall_received(uint64_t last_grant);
@@ -138,9 +144,11 @@ public:
     wire::LeaseMode mode() const { return mode_; }  // as the leader knows it
     bool held() const { return mode_ != wire::LeaseMode::none; }
     bool writes() const { return mode_ == wire::LeaseMode::write; }
+    bool writes_from_start() const { return writes() && first_byte_ == 0; }
     bool may_write() const { return writes() && phase_ == Phase::held; }
     bool shared() const { return shared_; }  // others had the file open when it was granted
     ChunkSpan span() const { return span_; }
+    uint64_t first_byte() const { return first_byte_; }
     bool partial() const { return !span_.whole(); }  // others may write the remaining chunks
     bool returning() const { return phase_ == Phase::returning; }
     bool releasing() const { return phase_ == Phase::releasing; }
@@ -187,6 +195,7 @@ private:
     std::optional<uint64_t> yields_to_;  // the recall
     bool is_yield_proposed_ = false;
     ChunkSpan span_;
+    uint64_t first_byte_ = 0;
     bool shared_ = false;
     bool lost_ = false;
     bool is_requested_ = false;

@@ -249,6 +249,7 @@ Journal::FileState Journal::FileState::of(const Inode& inode) {
     const Unwritten& changes = inode.unwritten;
     return {journaled_lease(inode.lease),
             inode.lease.span(),
+            inode.lease.first_byte(),
             inode.held->attr.version,
             changes.last_change(),
             changes.committed(),

@@ -78,6 +78,7 @@ private:
     struct FileState {
         wire::JournalLease lease = wire::JournalLease::held;
         ChunkSpan span;
+        uint64_t first_byte = 0;
         uint64_t version = 0;
         uint64_t last_change = 0;
         uint64_t committed = 0;

@@ -39,6 +39,7 @@ void restore_lease(const wire::JournalFileT& saved, Inode& inode) {
     grant.attr = std::make_unique<wire::AttrT>(*saved.attr);
     grant.data = saved.inline_data;
     ChunkSpan{saved.first_chunk, saved.last_chunk}.put(&grant);
+    grant.first_byte = saved.first_byte;
     inode.pages.served_unleased(saved.attr->data_version);  // the lease has protected them
     inode.adopt_grant(grant, saved.is_shared);
     inode.last_attr = inode.held->attr;
@@ -101,6 +102,7 @@ wire::JournalFileT describe_file(const Inode& inode) {
     saved.lease = journaled_lease(inode.lease);
     saved.first_chunk = inode.lease.span().first;
     saved.last_chunk = inode.lease.span().last;
+    saved.first_byte = inode.lease.first_byte();
     saved.is_shared = inode.lease.shared();
     saved.is_announced = held.announced;
     saved.is_grower = held.grower;

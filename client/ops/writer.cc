@@ -91,12 +91,14 @@ void Writer::write(const Caller& caller,
     }
     const ChunkSpan span =
         job.at_end ? ChunkSpan{} : ChunkSpan::of_bytes(job.offset, job.data.size());
-    if (leases_.may_write_now(*inode, span)) return accept(caller, file, job, std::move(done));
+    const uint64_t first = job.at_end ? kFileSizeLimit : job.offset;
+    if (leases_.may_write_now(*inode, span, first))
+        return accept(caller, file, job, std::move(done));
     const auto leased = [=, this](const Status& status) {
         if (!status.is_ok()) return done(failure(caller, *file, job.way, status));
         if (caller.waits()) accept(caller, file, job, done);
     };
-    leases_.need_write(inode, keep_open(inode, leased), span);
+    leases_.need_write(inode, keep_open(inode, leased), span, first);
 }
 
 bool Writer::writes_through(const Handle& file, const WriteJob& job) const {

@@ -125,6 +125,7 @@ void MetaClient::on_push(size_t at, const RpcPush& push) {
     } else if (push.method == static_cast<uint16_t>(Method::recall)) {
         auto recall = wire::decode<wire::Recall>(push.body);
         if (!recall.is_ok() || recall->session != session_.number || !recall->session) return;
+        if (!ready() || leader_ != at) recall->prefix_bytes = 0;  // an Attach ends that lease
         events_.on_recall(*recall);
     }
 }

@@ -99,6 +99,7 @@ struct RunningMutation {
     std::vector<InodeId> touched;      // all inodes that it changes: read leases to recall
     std::vector<InodeId> directories;  // that it moves or removes: others are told afterwards
     bool readers_blocked = false;
+    std::vector<InodeId> derived_leases;  // blocked together with those
     bool is_repeat = false;
     bool is_preloaded = false;
     bool replays = false;  // `mutation.op` is a copy of the first operation of its batch

@@ -270,12 +270,28 @@ void NamespaceService::claim_next(const RunningPtr& run) {
     leases.claim(run->session, ino, Claim::change, now, leader_.guarded(claimed), yield);
 }
 
+// The permission leases of its directories, and the prefix leases of the files whose bytes it may
+// change. A write-back stays within what its write lease has allowed (F10).
+std::vector<InodeId> NamespaceService::derived_leases(const RunningMutation& run) const {
+    const wire::MutationOpUnion& op = run.mutation.op;
+    if (wire::is_write_back(op) && !run.replays) return {};
+    std::vector<InodeId> leases;
+    for (const InodeId ino : run.targets) {
+        const bool keeps_prefix = leader_.clients.leases.is_open(ino) &&
+                                  wire::keeps_data(op, ino) &&
+                                  leader_.state.directory_of(ino) != ino;
+        if (!keeps_prefix) leases.push_back(wire::permission_lease_of(ino));
+    }
+    return leases;
+}
+
 // The read leases of all others on what it changes, all at once: nobody who is recalled waits for
 // anything but time.
 void NamespaceService::recall_readers(const RunningPtr& run) {
     run->readers_blocked = true;
     for (InodeId ino : run->touched) leader_.clients.readers.block(ino);
-    for (InodeId ino : run->targets) leader_.clients.readers.block(wire::permission_lease_of(ino));
+    run->derived_leases = derived_leases(*run);
+    for (InodeId lease : run->derived_leases) leader_.clients.readers.block(lease);
     run->recalling = 1;  // this very function
     const std::function<void()> recalled = leader_.guarded([this, run] {
         if (--run->recalling == 0) advance(run, Phase::validate);
@@ -284,9 +300,8 @@ void NamespaceService::recall_readers(const RunningPtr& run) {
         ++run->recalling;
         leader_.clients.readers.recall_others(run->session, ino, leader_.loop.now(), recalled);
     }
-    for (InodeId ino : run->targets) {  // permission leases, including the author's
+    for (InodeId lease : run->derived_leases) {  // including the author's
         ++run->recalling;
-        const InodeId lease = wire::permission_lease_of(ino);
         leader_.clients.readers.recall_others({}, lease, leader_.loop.now(), recalled);
     }
     recalled();
@@ -474,8 +489,7 @@ void NamespaceService::unblock(const RunningPtr& run) {
     run->claimed = 0;
     if (std::exchange(run->readers_blocked, false)) {
         for (InodeId ino : run->touched) leader_.clients.readers.unblock(ino);
-        for (InodeId ino : run->targets)
-            leader_.clients.readers.unblock(wire::permission_lease_of(ino));
+        for (InodeId lease : run->derived_leases) leader_.clients.readers.unblock(lease);
     }
     for (size_t i = 0; i < claimed; ++i) {
         leader_.clients.leases.unblock(run->targets[i], leader_.loop.now());

@@ -55,6 +55,7 @@ private:
     Phase admit(const RunningPtr& run);
     bool allows_yield(const RunningMutation& run) const;
     void claim_next(const RunningPtr& run);
+    std::vector<InodeId> derived_leases(const RunningMutation& run) const;
     void recall_readers(const RunningPtr& run);
     Phase validate(const RunningPtr& run);
     Phase propose_single(const RunningPtr& run);

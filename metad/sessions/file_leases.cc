@@ -9,6 +9,7 @@
 #include "common/base/inode_flags.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/bounds.h"
+#include "common/wire/prefix_lease.h"
 #include "metad/sessions/conflicts.h"
 #include "metad/sessions/export_guard.h"
 
@@ -43,6 +44,10 @@ void describe_lease(Clients& clients, LiveSession& session, InodeId ino, wire::M
     const Lease mode = clients.leases.held(session.id, ino);
     reply->lease = static_cast<wire::LeaseMode>(mode);
     if (mode != Lease::none) clients.leases.span(session.id, ino).put(reply);
+    if (mode == Lease::write && reply->attr &&
+        clients.readers.others_have(session.id, wire::prefix_lease_of(ino)) &&
+        !planted_bug("metad.writer_ignores_prefix"))
+        reply->first_byte = reply->attr->size;
     reply->sole_opener = clients.leases.only_opener(session.id, ino);
     reply->unknown_writer = mode == Lease::write && reply->attr &&
                             is_unknown_writer(clients.leader, session.id, *reply->attr);
@@ -180,8 +185,10 @@ void FileLeases::complete_open(
     LeaseTable& leases = clients_.leases;
     leases.add_opener(session.id, ino, writer);
     const Lease mode = writer ? Lease::write : Lease::read;
-    const bool barred = writer && (clients_.readers.others_have(session.id, ino) ||
-                                   gates_.bars_lease(session.id, ino));
+    const bool barred =
+        writer && (clients_.readers.others_have(session.id, ino) ||
+                   clients_.readers.others_have(session.id, wire::prefix_lease_of(ino)) ||
+                   gates_.bars_lease(session.id, ino));
     const bool free =
         shares ? leases.grantable(session.id, ino, mode)
                : leases.only_opener(session.id, ino) && leases.grantable(session.id, ino);
@@ -232,8 +239,23 @@ void FileLeases::acquire(SessionId id, const wire::AcquireLeaseT& op, const Answ
         dress(clients_, id, &reply);
         answer(reply);
     });
-    if (writes) return claim_for_writing(id, ino, wanted, go);
+    if (writes) return claim_from(id, ino, op.first_byte, wanted, go);
     clients_.leases.claim(id, ino, Claim::share, leader_.loop.now(), go, Yield::allowed);
+}
+
+// A writer whose byte another one appends meanwhile gets too little, and asks again.
+void FileLeases::claim_from(
+    SessionId id, InodeId ino, uint64_t first_byte, ChunkSpan wanted, const Task& go) {
+    const auto attr = first_byte > 0 ? leader_.state.inode(ino) : std::nullopt;
+    if (attr && first_byte >= attr->size) return claim_for_writing(id, ino, wanted, go);
+    const InodeId prefix = wire::prefix_lease_of(ino);
+    clients_.readers.block(prefix);
+    clients_.readers.recall_others(id, prefix, leader_.loop.now(), leader_.guarded([=, this] {
+        claim_for_writing(id, ino, wanted, [=, this] {
+            go();
+            clients_.readers.unblock(prefix);
+        });
+    }));
 }
 
 void FileLeases::fill_layout(SessionId id, InodeId ino, bool writable, wire::MetaReplyT* reply) {
@@ -266,6 +288,9 @@ void FileLeases::close(SessionId id, InodeId ino) {
     locks_.closed(id, ino);
     clients_.leases.remove_opener(id, ino);
     clients_.leases.give_back(id, ino, leader_.loop.now());
+    const InodeId prefix = wire::prefix_lease_of(ino);
+    if (clients_.readers.has(id, prefix) && leader_.state.directory_of(ino) != ino)
+        clients_.readers.give_back(id, prefix);
 }
 
 // Readers of pages and writers take turns: each goes behind whoever waits already.

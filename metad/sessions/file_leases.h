@@ -62,6 +62,8 @@ private:
     bool may_cache(const LiveSession& session) const;
     bool is_allowed(SessionId id, InodeId ino, bool writes, const Answer& refuse);
     void claim_for_writing(SessionId id, InodeId ino, ChunkSpan wanted, const Task& go);
+    void claim_from(
+        SessionId id, InodeId ino, uint64_t first_byte, ChunkSpan wanted, const Task& go);
     void fill_layout(SessionId id, InodeId ino, bool writable, wire::MetaReplyT* reply);
 
     Clients& clients_;

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/sessions/state/clients.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
+#include "common/wire/prefix_lease.h"
 #include "metad/leader/porter.h"
 #include "metad/namespace/records/cluster.h"
 #include "metad/namespace/records/write_fence.h"
@@ -49,10 +52,19 @@ void Clients::send_recall(const PendingRecall& recall) {
     message.last_grant = holder->grants;
     message.look = recall.look;
     message.may_yield = recall.may_yield;
+    if (recall.what == RecallWhat::revoke || recall.what == RecallWhat::drop)
+        message.prefix_bytes = grant_prefix(recall.session, recall.ino);
     message.of_directory =
         (recall.what == RecallWhat::revoke || recall.what == RecallWhat::flush) &&
         leader.state.directory_of(recall.ino) == recall.ino;
     holder->peer->push(static_cast<uint16_t>(Method::recall), wire::encode<wire::Recall>(message));
+}
+
+uint64_t Clients::grant_prefix(SessionId session, InodeId ino) {
+    if (!leases.has_open(session, ino) || leases.written_by_other(session, ino)) return 0;
+    const auto attr = leader.state.inode(ino);
+    if (!attr || !S_ISREG(attr->mode) || attr->is_inline || attr->size < kBlockSize) return 0;
+    return readers.grant(session, wire::prefix_lease_of(ino), leader.loop.now()) ? attr->size : 0;
 }
 
 void Clients::take(InodeId ino, std::function<void()> done) {

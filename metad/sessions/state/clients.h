@@ -40,6 +40,7 @@ public:
 
 private:
     void send_recall(const PendingRecall& recall);
+    uint64_t grant_prefix(SessionId session, InodeId ino);  // returns its end; 0: there is none
     void take(InodeId ino, std::function<void()> done);
 };
 

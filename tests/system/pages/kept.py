@@ -79,7 +79,7 @@ def pages_stay(_lab, size):
     for use in closed, kept_open, mapped, open_for_writing:
         path = new_file(use.__name__, size)
         own = KEEP_DATA | OPEN_TO_WRITE | APPEND | OVERWRITE
-        foreign = KEEP_DATA | (OPEN_TO_WRITE | APPEND if use is closed else {})
+        foreign = KEEP_DATA | (OPEN_TO_WRITE | APPEND if use is not open_for_writing else {})
         with use(path) as read:
             read()
             for host, operations in ("here", own), ("there", foreign):
@@ -109,6 +109,7 @@ def changes_are_seen(_lab, _size):
             for host in "here", "there":
                 for kind, command in changes.items():
                     read()
+                    sh(f"echo more >>'there/{name}/file'")  # which leaves the earlier pages
                     sh(f"F=file; cd '{host}/{name}'; {command}; touch -d @1000 $F")
                     stored = Path(f"there/{name}/file").read_bytes()
                     expected = zlib.crc32(stored[:MIB + 100] if use is mapped else stored)

@@ -10,7 +10,7 @@ namespace {
 
 // The local mount has read the file into pages through `handle`.
 struct CachedFile {
-    static constexpr uint64_t kSize = (1 << 20) + 100;
+    static constexpr uint64_t kWholePages = 1 << 20, kSize = kWholePages + 100;
 
     explicit CachedFile(uint32_t flags) {
         const auto forget = [this](InodeId, const auto& ranges, const Task& done) {
@@ -45,6 +45,18 @@ struct CachedFile {
         REQUIRE(remote.fsync(writer).is_ok());
         REQUIRE(remote.close(writer).is_ok());
     }
+    void append_remotely(HandleId writer) {
+        const Buffer line = Buffer::copy_of(pattern(4, 10));
+        const auto append = [&](auto done) {
+            remote.vfs->write({}, writer, 0, line, done, Append::yes);
+        };
+        REQUIRE(remote.wait<uint64_t>(append).is_ok());
+    }
+    uint64_t read_last_page() {
+        const DataRange last{kWholePages, kBlockSize};
+        const auto read = [&](auto done) { local.vfs->read_pages({}, handle, last, done); };
+        return local.wait<ReadData>(read)->size;
+    }
     InodeId snapshot() {
         return remote.find(remote.mkdir(remote.lookup(".snap")->ino, "s")->ino, "f")->ino;
     }
@@ -77,6 +89,58 @@ TEST_CASE("kept pages: only another mount's write takes those of an open file") 
         t.write_remotely(0);
         CHECK(t.kept == 0);
     }
+}
+
+TEST_CASE("kept pages: another mount's appends take only the last page of an open file (F10)") {
+    CachedFile t(0);
+    const HandleId writer = t.remote.open(t.ino, 1 | OpenMode::kAppend)->handle;
+    for (uint64_t lines = 1; lines <= 3; ++lines) {
+        t.append_remotely(writer);
+        CHECK(t.read_last_page() == 100 + 10 * lines);
+        REQUIRE(t.remote.set_mode(t.ino, 0600).is_ok());
+    }
+    t.write_remotely(t.kSize + 30);
+    t.cluster.run_for(kMinute);
+    CHECK(t.local.open(t.ino, 0)->keep_cache);
+    CHECK(t.kept == t.kWholePages);
+}
+
+TEST_CASE("kept pages: those before an append outlast the close") {
+    CachedFile t(0);
+    t.write_remotely(t.kSize);
+    CHECK(t.read_last_page() == 110);
+    REQUIRE(t.local.close(t.handle).is_ok());
+    CHECK(t.local.open(t.ino, 0)->keep_cache);
+    CHECK(t.kept == t.kWholePages);
+}
+
+TEST_CASE("kept pages: those before an append go before any of their bytes changes (F10)") {
+    CachedFile t(0);
+    const HandleId writer = t.remote.open(t.ino, 1)->handle;
+    t.append_remotely(writer);
+    REQUIRE(t.kept == t.kWholePages);
+    SUBCASE("by the appender") { REQUIRE(t.remote.write(writer, 5, pattern(3, 10)).is_ok()); }
+    SUBCASE("under a new leader") {
+        t.cluster.change_leader();
+        REQUIRE(t.remote.write(writer, 5, pattern(3, 10)).is_ok());
+    }
+    SUBCASE("by a truncation") { REQUIRE(t.remote.truncate(t.ino, 5).is_ok()); }
+    SUBCASE("by a truncation without an open") {
+        Namer third(t.cluster, 3, ClientOptions{});
+        REQUIRE(third.truncate(t.ino, 5).is_ok());
+    }
+    SUBCASE("by a program here that may store") { REQUIRE(t.local.open(t.ino, 2).is_ok()); }
+    SUBCASE("while the session is cut off") {
+        t.local.cut_off();
+        REQUIRE(t.remote.write(writer, 5, pattern(3, 10)).is_ok());
+    }
+    CHECK(t.kept == 0);
+}
+
+TEST_CASE("kept pages: an append takes those that a program may store into") {
+    CachedFile t(2);
+    t.write_remotely(t.kSize);
+    CHECK(t.kept == 0);
 }
 
 TEST_CASE("kept pages: a reader and a snapshot have the stores, and leave the pages") {
