@@ -175,7 +175,7 @@ RecordStore::Id RecordStore::add(View first, View second) {
         MutableView room = blocks(start, run);
         for (View& part : parts) {
             const size_t length = std::min(part.size(), room.size());
-            std::ranges::copy(part.first(length), room.begin());
+            std::copy_n(part.data(), length, room.data());
             part = part.subspan(length);
             room = room.subspan(length);
         }

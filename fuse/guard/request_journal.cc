@@ -71,8 +71,9 @@ void RequestJournal::add(View request) {
     const Place place = take_place();
     if (place.slot == nullptr) return;
     const View first = request.first(std::min(request.size(), kSlotBytes));
-    std::ranges::copy(first, place.slot);
-    if (!place.rest.empty()) std::ranges::copy(request.subspan(first.size()), place.rest.begin());
+    std::copy_n(first.data(), first.size(), place.slot);
+    if (!place.rest.empty())
+        std::copy(request.begin() + std::ssize(first), request.end(), place.rest.begin());
     keep_if_awaited(place, true);
 }
 
