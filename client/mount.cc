@@ -188,6 +188,7 @@ MetaEvents Mount::meta_events() {
     };
     on.on_beat = [this] { leases_.say_obeying(); };
     on.on_recall = [this](const wire::RecallT& recall) {
+        pages.note_prefix_lease(recall);
         leases_.after_turn(recall, [this, recall] { on_recall(recall); });
     };
     on.on_lease = [this] {
@@ -351,10 +352,8 @@ void Mount::on_recall(const wire::RecallT& recall) {
         return locks.on_recall(recall);
     if (recall.kind == Kind::executing || recall.kind == Kind::writing)
         return files.report_use(recall);
-    if (recall.kind != Kind::moved && recall.kind != Kind::removed) {
-        pages.note_prefix_lease(recall);
+    if (recall.kind != Kind::moved && recall.kind != Kind::removed)
         return appends.on_recall(recall);
-    }
     if (!options_.follow) return;
     wire::RecallAckT ack;
     ack.recall = recall.number;

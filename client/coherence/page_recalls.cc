@@ -26,7 +26,7 @@ std::vector<DataRange> all_but_queued(const KernelPages& pages, uint64_t from) {
     return all_but(std::move(held), {from, kFileSizeLimit - from});
 }
 
-// The writer of a file could cut it below the prefix, unless its lease is about to end.
+// A mount that goes on writing keeps none: it could cut the file, and another append to its new end.
 bool may_keep_prefix(const Inode& inode) {
     if (inode.opens.has_mappers() || inode.is_lost() || inode.lease.forgotten()) return false;
     return !inode.lease.writes() || (inode.pages.is_revoked() && !inode.lease.is_exclusive() &&
@@ -260,7 +260,7 @@ void Pages::evict_expired() {
 void Pages::return_idle_leases() {
     std::vector<InodePtr> idle;
     for (const auto& [ino, inode] : inodes_.all()) {
-        if (!leases_.may_write_now(*inode) || inode->dirty() || inode->busy() ||
+        if (!leases_.may_write_now(*inode, {}, kFileSizeLimit) || inode->dirty() || inode->busy() ||
             inode->opens.handles() == 0 || inode->opens.operations() > 0 ||
             inode->held->attr.nlink == 0)
             continue;

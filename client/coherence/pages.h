@@ -143,7 +143,7 @@ public:
     bool can_raise_sizes() const { return raise_ && !holds_reads_ && stale_.empty(); }
     void raise_size(InodeId ino, uint64_t size) { raise_(ino, size); }
 
-    void note_prefix_lease(const wire::RecallT& recall);  // in the order of their arrival
+    void note_prefix_lease(const wire::RecallT& recall);  // at its arrival, before any delay
     // Of any lease. It is passed on, or to `again` if an append call may have begun meanwhile.
     void on_recall(const wire::RecallT& recall, const Task& again);
     // Leases that end without a recall. Other mounts do not wait for these sweeps; a program here

@@ -83,7 +83,7 @@ void Inode::adopt_grant(const wire::MetaReplyT& reply, bool shared) {
     if (reply.attr) learn(*reply.attr);
     lease.partial() ? retained.invalidated() : retained.lease_began(PageVersion::of(held->attr));
     if (had_pages && (!retained.is_current() || !retained.outdated().empty())) pages_diverged();
-    // From now on this mount could cut the file below the prefix.
+    // This lease takes over, since the prefix lease would not follow a truncation by this mount.
     if (pages.has_only_prefix() && !pages.has_sweep() && !lease.partial()) {
         pages.file_leased();
         retained.filled();

@@ -108,7 +108,7 @@ public:
     // --- events of leases
     void lease_requested() { is_lease_requested_ = true; }
     void lease_answered() { is_lease_requested_ = false; }
-    // Cover::none: it was refused. False: the pages are covered already.
+    // Cover::none: it was refused. False: nothing changes, and no request is served.
     bool lease_decided(Cover cover, Nanos now);
     void shared_recalled(uint64_t last_grant);
     void prefix_granted(uint64_t end);  // at a page's start; with the recall of the present cover

@@ -276,16 +276,11 @@ bool Losses::is_fenced_for(const Caller& caller, InodeId ino) const {
     });
 }
 
-// A rename in a private directory can precede the loss of its file's data. The program's next
-// attempt then has to replace that file, which destroys no synced byte.
-bool Losses::is_last_lost_output(const Caller& caller, InodeId ino) const {
-    const LossEntry* mark = mark_of(ino);
-    const auto is_of_another = [&](const auto& fence) {
+bool Losses::is_fenced_only_for(const Caller& caller, InodeId ino) const {
+    return std::ranges::none_of(lost_.of(LossKind::fence), [&](const auto& fence) {
         return (fence.first.ino != ino || fence.second.has(LossEntry::kOfNames)) &&
                binds(policy_, fence.first.author, caller.author);
-    };
-    return mark && mark->has(LossEntry::kOutput) &&
-           std::ranges::none_of(lost_.of(LossKind::fence), is_of_another);
+    });
 }
 
 Status Losses::admit(const Caller& caller, Act act, InodeId subject, InodeId victim) {
@@ -298,7 +293,7 @@ Status Losses::admit(const Caller& caller, Act act, InodeId subject, InodeId vic
     }
     const bool is_own = is_fenced_for(caller, subject);
     if (act == Act::read) return is_own ? fenced() : Status();
-    if ((act == Act::remove && is_own) || is_last_lost_output(caller, victim)) return {};
+    if ((act == Act::remove && is_own) || (victim && is_fenced_only_for(caller, victim))) return {};
     for (const auto& [author, stopped] : distinct_fences()) {
         if (stopped != act || !binds(policy_, author, caller.author)) continue;
         ++counts_.late_errors;

@@ -12,7 +12,7 @@
 //   L5  A marked *output* (inode/unwritten.h) also gets InodeFlags::kDataPending, so that nobody
 //       reads it, unless a write or fsync through a handle that still works has reported the loss.
 //   L6  A fence for lost data ends with its files: when each is removed, emptied or touched. The
-//       author may always do that, and may rename a file over its last one if that is an output.
+//       author may always do that, and may rename a file over its last one if that is incomplete.
 //
 // A failed write-back, a conflict after an outage and a crash all turn exposures into losses here.
 // Each kind of call then receives the error once: a reader does not use up that of an fsync.
@@ -71,7 +71,7 @@ public:
     void lose_names(Errc error);  // the whole name log
 
     // --- the rule. `subject` is the file that is removed, named or read, if that is known,
-    // and `victim` the one that a rename replaces.
+    // and `victim` the incomplete file that a rename replaces.
     Status admit(const Caller& caller, Act act, InodeId subject = {}, InodeId victim = {});
     const LossEntry* mark_of(InodeId ino) const { return lost_.find({LossKind::mark, ino}); }
     bool is_marked(InodeId ino) const { return mark_of(ino) != nullptr; }
@@ -129,7 +129,7 @@ private:
     void put_mark(InodeId ino, uint8_t flags, Errc error, uint64_t foreign_version);
     void raise_fence(const LossKey& key, uint8_t flags, Errc error);
     bool is_fenced_for(const Caller& caller, InodeId ino) const;  // for its data
-    bool is_last_lost_output(const Caller& caller, InodeId ino) const;
+    bool is_fenced_only_for(const Caller& caller, InodeId ino) const;
     bool end_fences(const Handle& file);                          // false: it had none
     void put_error(const LossKey& key, uint8_t flags, Errc error);
     void keep_readable(InodeId ino);

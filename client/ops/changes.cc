@@ -197,6 +197,8 @@ Changes::Phase Changes::submit(const ChangePtr& change) {
 // --- their parts
 
 // A fence may spare the file that a change removes or replaces. False: it does neither.
+// A rename in a private directory can precede the loss of its file's data, and the program's next
+// attempt must replace that file. Nobody can read an incomplete one, so no data is destroyed.
 bool Changes::find_victim(const ChangePtr& change, const Status& fenced) {
     const auto* unlink = change->op.AsUnlink();
     const auto* rename = change->op.AsRename();
@@ -204,7 +206,9 @@ bool Changes::find_victim(const ChangePtr& change, const Status& fenced) {
     const InodeId dir{unlink ? unlink->parent : rename->new_parent};
     names_.lookup({}, dir, unlink ? unlink->name : rename->new_name, [=, this](const auto& found) {
         const Result<Attr> attr = attr_of(found);
-        if (!attr) return change->done({unlink ? attr.status() : fenced, {}});
+        if (rename && (!attr || (attr->flags & InodeFlags::kDataPending) == 0))
+            return change->done({fenced, {}});
+        if (!attr) return change->done({attr.status(), {}});
         change->victim = attr->ino;
         run(change);
     });

@@ -243,7 +243,7 @@ void FileLeases::acquire(SessionId id, const wire::AcquireLeaseT& op, const Answ
     clients_.leases.claim(id, ino, Claim::share, leader_.loop.now(), go, Yield::allowed);
 }
 
-// A writer whose byte another one appends meanwhile gets too little, and asks again.
+// If the file grows past `first_byte` meanwhile, the lease begins later and the writer asks again.
 void FileLeases::claim_from(
     SessionId id, InodeId ino, uint64_t first_byte, ChunkSpan wanted, const Task& go) {
     const auto attr = first_byte > 0 ? leader_.state.inode(ino) : std::nullopt;

@@ -137,6 +137,22 @@ TEST_CASE("kept pages: those before an append go before any of their bytes chang
     CHECK(t.kept == 0);
 }
 
+TEST_CASE("kept pages: a recall that waits for a writer's turn revives no prefix lease (F10)") {
+    for (Nanos delay = 0; delay < 4 * kMillisecond; delay += 500 * kMicrosecond) {
+        CAPTURE(delay);
+        CachedFile t(0);
+        Namer third(t.cluster, 3, ClientOptions{});
+        const HandleId overwriter = t.remote.open(t.ino, 1)->handle;
+        const HandleId appender = t.local.open(t.ino, 1)->handle;
+        t.append_remotely(overwriter);
+        REQUIRE(t.local.write(appender, t.kSize + 10, pattern(5, 10)).is_ok());
+        const auto opened = begin<Opened>([&](auto done) { third.vfs->open({}, t.ino, 1, done); });
+        t.cluster.run_for(delay);
+        REQUIRE(t.remote.write(overwriter, 5, pattern(3, 10)).is_ok());
+        CHECK(t.kept == 0);
+    }
+}
+
 TEST_CASE("kept pages: an append takes those that a program may store into") {
     CachedFile t(2);
     t.write_remotely(t.kSize);

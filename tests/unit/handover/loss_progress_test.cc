@@ -66,20 +66,30 @@ TEST_CASE("a service replaces the output that it had renamed before a lack of sp
         Losing t;
         t.as(kAuthor);
         const HandleId handle = t.create_new(t.dir, kWriteOnly);
-        t.append(handle);
+        REQUIRE(t.mount->write(handle, 0, kOneByte).is_ok());
         REQUIRE(t.mount->rename(t.dir, "new", t.dir, "state").is_ok());
         REQUIRE((was_synced ? t.mount->fsync(handle) : t.mount->sync(t.dir)).is_ok());
-        REQUIRE(t.mount->write(handle, kPiece, pattern(1, 900'000)).is_ok());
-        t.cluster.fill_chunkds();
-        t.cluster.run_for(3 * kSecond);
+        t.append(handle);
+        client::Mount& parts = t.mount->vfs->parts();
+        parts.losses().lose_data(*parts.handle(handle)->inode, Errc::nospc);
         REQUIRE(t.close(handle) == Errc::nospc);
-        t.cluster.empty_disks();
-        t.cluster.run_for(10 * kSecond);
+        t.settle();
         CHECK(save(t) == Errc::io);
         CHECK(t.mount->rename(t.dir, "new", t.dir, "unused").code() == Errc::io);
         CHECK(t.mount->rename(t.dir, "new", t.dir, "state").is_ok() == !was_synced);
         CHECK(t.refused(kAuthor) == (was_synced ? kNewNames : kNoCall));
     }
+}
+
+TEST_CASE("a service replaces the file that it had closed and renamed before its loss (L6)") {
+    Losing t;
+    t.as(kAuthor);
+    REQUIRE(t.mount->file(t.dir, "next", 100).is_ok());
+    t.lose_closed_file(Cause::ended_session);
+    t.settle();
+    CHECK(t.mount->rename(t.dir, "next", kRootInode, "data").code() == Errc::io);
+    CHECK(t.mount->rename(t.dir, "next", t.dir, "new").is_ok());
+    CHECK(t.refused(kAuthor) == kNoCall);
 }
 
 TEST_CASE("a fence ends when its file is removed, emptied or touched, and not otherwise (L6)") {
