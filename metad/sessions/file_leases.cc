@@ -45,8 +45,7 @@ void describe_lease(Clients& clients, LiveSession& session, InodeId ino, wire::M
     reply->lease = static_cast<wire::LeaseMode>(mode);
     if (mode != Lease::none) clients.leases.span(session.id, ino).put(reply);
     if (mode == Lease::write && reply->attr &&
-        clients.readers.others_have(session.id, wire::prefix_lease_of(ino)) &&
-        !planted_bug("metad.writer_ignores_prefix"))
+        clients.readers.others_have(session.id, wire::prefix_lease_of(ino)))
         reply->first_byte = reply->attr->size;
     reply->sole_opener = clients.leases.only_opener(session.id, ino);
     reply->unknown_writer = mode == Lease::write && reply->attr &&

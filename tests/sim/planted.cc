@@ -34,6 +34,7 @@ constexpr PlantedBug kPlanted[] = {
     {"metad.locks_before_attach", 0, 2, "only-lockers,pause-leader,kill,cut-from-metads,-all"},
     {"client.locks_not_declared", 0, 1, "only-lockers,pause-leader,reset,-all"},
     {"client.pages_stay", 0, 8, "only-lockers,-all"},
+    {"client.prefix_pages_stay", 0, 14, "only-lockers,-all"},
     {"client.sweep_holds_reads", 0, 20, "only-lockers,-all"},
     // Names.
     {"client.kernel_keeps_names", 0, 1, "only-namers,-all"},
