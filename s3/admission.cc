@@ -5,6 +5,7 @@
 
 #include "common/base/words.h"
 #include "s3/calls/form_policy.h"
+#include "s3/protocol/encoding.h"
 #include "s3/protocol/limits.h"
 #include "s3/store/key_path.h"
 
@@ -27,6 +28,23 @@ Result<AccessKey> key_or(Result<AccessKey> key, const Status& if_unknown) {
     if (key) return key;
     if (key.code() == Errc::acces) return if_unknown;
     return error(Code::service_unavailable, "the gateway cannot check access keys now");
+}
+
+// With response-*, a stranger could choose how a browser treats the object.
+bool is_plain_download(const Request& request) {
+    const auto is_call = [](const auto& parameter) {
+        const std::string& name = parameter.first;
+        return name.starts_with("response-") || is_subresource(name) || name == "attributes";
+    };
+    return (request.method == "GET" || request.method == "HEAD") && !request.key.empty() &&
+           std::ranges::none_of(request.query, is_call);
+}
+
+// With the calls by which clients find a bucket first.
+bool is_listing(const Request& request) {
+    const Result<const Route*> route = find_route(request);
+    return route &&
+           is_listed("ListObjects ListObjectsV2 HeadBucket GetBucketLocation", (*route)->name);
 }
 
 }  // namespace
@@ -62,20 +80,16 @@ Result<Body> Admission::admit() {
     return body;
 }
 
-// Pages add parameters of their own to defeat caches. With response-*, a stranger could choose how
-// a browser treats the object.
 Result<Body> Admission::admit_unsigned() {
     const Status refusal = error(Code::access_denied, "the request is not signed");
-    const auto is_call = [](const auto& parameter) {
-        const std::string& name = parameter.first;
-        return name.starts_with("response-") || is_subresource(name) || name == "attributes";
-    };
-    if ((request_.method != "GET" && request_.method != "HEAD") || request_.key.empty() ||
-        std::ranges::any_of(request_.query, is_call))
-        return refusal;
-    LFS_ASSIGN(key_, key_or(gateway_.keys.find_public(request_.bucket), refusal));
-    request_.query.clear();
     drop_ignored_headers();
+    if (is_plain_download(request_)) {
+        request_.query.clear();  // pages add parameters of their own to defeat caches
+    } else if (std::ranges::count(gateway_.options.listed_buckets, request_.bucket) == 0 ||
+               !is_listing(request_)) {
+        return refusal;
+    }
+    LFS_ASSIGN(key_, key_or(gateway_.keys.find_public(request_.bucket), refusal));
     LFS_ASSIGN(route_, find_route(request_));
     LFS_ASSIGN(Body body, Body::open(request_, kUnsignedPayload, Signer({}, ""), {}));
     if (body.size() > 0) return refusal;

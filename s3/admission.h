@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Admission: finds the key under which a request is served, and its route and body.
-// A request proves its key by its signature or by that of its form. An unsigned download is served
+// A request proves its key by its signature or by that of its form. An unsigned read is served
 // with the public key of its bucket, if an administrator has created one.
 // Blocking; single-thread: that of its connection.
 #pragma once

@@ -30,8 +30,10 @@ Cors::Cors(const std::vector<std::string>& patterns, const Request& request)
     for (const std::string& pattern : patterns) {
         const auto [start, end] = cut(pattern, '*');
         const bool has_wildcard = start.size() < pattern.size();
-        if (has_wildcard ? origin.starts_with(start) && origin.ends_with(end) : origin == pattern)
+        if (has_wildcard ? origin.starts_with(start) && origin.ends_with(end) : origin == pattern) {
             allowed_origin_ = origin;
+            is_named_ = is_named_ || pattern != "*";
+        }
     }
 }
 
@@ -53,8 +55,13 @@ Result<http::Reply> Cors::answer_preflight(const Request& request) const {
 void Cors::add_headers(http::Reply* reply) const {
     if (is_enabled_) reply->headers["Vary"] = "Origin, Access-Control-Request-Headers";
     if (allowed_origin_.empty()) return;
+    // With credentials, a browser does not take `*` for all headers. The server adds the date.
+    std::string exposed = "Date";
+    for (const auto& [name, value] : reply->headers) exposed.append(", ").append(name);
+    reply->headers["Access-Control-Expose-Headers"] = exposed;
     reply->headers["Access-Control-Allow-Origin"] = allowed_origin_;
-    reply->headers["Access-Control-Expose-Headers"] = "*";
+    // Not for every site, because a proxy in front of the gateway may admit users by a cookie.
+    if (is_named_) reply->headers["Access-Control-Allow-Credentials"] = "true";
 }
 
 }  // namespace lumeofs::s3

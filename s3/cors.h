@@ -19,11 +19,12 @@ public:
     Cors(const std::vector<std::string>& patterns, const Request& request);
 
     Result<http::Reply> answer_preflight(const Request& request) const;
-    void add_headers(http::Reply* reply) const;
+    void add_headers(http::Reply* reply) const;  // last, because it exposes the others by name
 
 private:
     bool is_enabled_ = false;
     std::string allowed_origin_;  // "": the request has none that is allowed
+    bool is_named_ = false;       // by another pattern than `*`
 };
 
 }  // namespace lumeofs::s3

@@ -22,7 +22,7 @@ bool has_body(const http::Visit& visit) {
     });
 }
 
-// An unsigned request for a bucket is never served, so these paths hide none.
+// --list-public refuses these names, so the paths hide no bucket.
 bool is_monitoring(const Request& request) {
     return !is_signed(request) && (request.method == "GET" || request.method == "HEAD") &&
            (request.path == "/health" || request.path == "/metrics");
@@ -85,8 +85,8 @@ public:
 
     Reply finish() override {
         Reply reply = call_ && admission_.route()->is_slow() ? answer_slowly() : answer();
-        cors_.add_headers(&reply);
         reply.headers["x-amz-request-id"] = id_;
+        cors_.add_headers(&reply);
         std::atomic<uint64_t>& sent = gateway_.statistics.sent_bytes;
         sent += reply.body.size();
         if (reply.source) {

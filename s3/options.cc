@@ -102,6 +102,15 @@ Status read_request_rules(const CommandLine& given, Options* options) {
             options->cors_origins.push_back(*pattern);
         }
     }
+    for (const std::string& list : given.all("--list-public")) {
+        for (const std::string_view name : split(list, ',')) {
+            if (!store::is_bucket_name(name))
+                return invalid_option("--list-public", name, "the name of a bucket");
+            if (name == "health" || name == "metrics")
+                return {Errc::config, fmt::format("--list-public: /{} is for monitoring", name)};
+            options->listed_buckets.emplace_back(name);
+        }
+    }
     for (const std::string& text : given.all("--ignore-header")) {
         const std::string& name = options->ignored_headers.emplace_back(lower_case(text));
         if (!name.starts_with("x-amz-") || !is_header_name(name) || name.ends_with('*'))
@@ -132,6 +141,7 @@ CommandSyntax command_syntax() {
              {"--plain-http", "Serve other hosts without TLS"},
              {"--domain=NAME", "Accept BUCKET.NAME as a host name; may be repeated"},
              {"--cors-origin=URL", "Web pages of this origin may send requests; may be repeated"},
+             {"--list-public=BUCKET", "Anybody may list this public bucket; may be repeated"},
              {"--ignore-header=NAME", "Ignore this unsupported x-amz-* header; may be repeated"},
              {"--region=NAME", "Region to report (default: us-east-1)"},
              {"--upload-expiry=TIME", "Abort multipart uploads idle for this long (default: 7d)"},

@@ -5,6 +5,7 @@
 #include "common/base/network.h"
 #include "common/config/command_line.h"
 #include "s3/keys/access_keys.h"
+#include "s3/store/names.h"
 
 namespace lumeofs::s3 {
 
@@ -16,6 +17,7 @@ struct Options {
     std::vector<std::string> domains;
     std::vector<std::string> cors_origins;     // of parse_origin_pattern()
     std::vector<std::string> ignored_headers;  // in lower case
+    std::vector<std::string> listed_buckets;   // which anybody may list while they are public
     std::string region;
     std::vector<Network> metrics_networks;
     Nanos upload_expiry = 0;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "s3/calls/form_policy.h"
 
+#include <absl/strings/str_replace.h>
 #include <absl/time/time.h>
 #include <fmt/format.h>
 
@@ -10,12 +11,20 @@
 #include "common/admin/json.h"
 #include "common/base/text.h"
 #include "common/base/words.h"
+#include "common/config/json_config.h"
+#include "common/config/relaxed_json.h"
 #include "s3/protocol/encoding.h"
 #include "s3/protocol/limits.h"
 #include "s3/protocol/tags.h"
 
 namespace lumeofs::s3 {
 namespace {
+
+// The fields that say how to store the object and how to answer. Others are the page's own.
+constexpr std::string_view kHeaderFields =
+    "acl tagging x-amz-* cache-control content-disposition content-encoding content-language "
+    "content-md5 content-type expires if-match if-none-match redirect success_action_redirect "
+    "success_action_status";
 
 Status invalid_policy(const std::string& cause) {
     return error(Code::invalid_policy_document, "invalid policy: " + cause);
@@ -29,6 +38,20 @@ std::optional<int64_t> parse_expiration(const std::string& text) {
     return absl::ToUnixSeconds(time);
 }
 
+// Amazon's manual adds two escapes to JSON, and its example has a final comma.
+Result<Json> parse_policy(std::string encoded) {
+    std::erase_if(encoded, [](char one) { return one == '\r' || one == '\n'; });
+    const std::optional<std::string> text = from_base64(encoded);
+    if (!text) return invalid_policy("it is not in Base64");
+    const std::string relaxed =
+        absl::StrReplaceAll(*text, {{R"(\\)", R"(\\)"}, {R"(\$)", "$"}, {R"(\v)", R"(\u000b)"}});
+    const Result<std::string> strict = to_strict_json(relaxed);
+    Json policy = strict ? Json::parse(*strict) : Json();
+    if (policy.is_object()) return policy;
+    // Only this parser tells the position of an error.
+    return invalid_policy(excerpt(JsonConfig::parse(relaxed, "its text").status().text(), 160));
+}
+
 // A checksum can only make the upload fail.
 bool needs_condition(std::string_view field) {
     return !is_form_signature_field(field) && !field.starts_with("x-ignore-") &&
@@ -40,12 +63,9 @@ public:
     explicit PolicyCheck(const Fields& fields) : fields_(fields) {}
 
     Result<SizeRange> run(int64_t now_seconds) {
-        std::string encoded = field_value(fields_, "policy");
-        std::erase_if(encoded, [](char one) { return one == '\r' || one == '\n'; });
-        const Json policy = Json::parse(from_base64(encoded).value_or(""));
+        LFS_ASSIGN(const Json policy, parse_policy(field_value(fields_, "policy")));
         const std::optional<int64_t> expiration = parse_expiration(policy["expiration"].text());
         const std::vector<Json> conditions = policy["conditions"].items();
-        if (!policy.is_object()) return invalid_policy("it must be a JSON object in Base64");
         if (!expiration) return invalid_policy("expiration must be like 2027-01-31T12:00:00Z");
         if (conditions.empty()) return invalid_policy("it has no conditions");
         if (*expiration <= now_seconds) return error(Code::access_denied, "the form has expired");
@@ -111,6 +131,19 @@ std::string with_file_name(std::string text, const std::string& file_name) {
     return text;
 }
 
+// A page's own field, such as a group of check boxes, may be repeated. The policy sees a list.
+Status add_field(const std::string& name, std::string value, Fields* fields) {
+    const auto earlier = std::ranges::find(*fields, name, &Fields::value_type::first);
+    if (earlier == fields->end()) {
+        fields->emplace_back(name, std::move(value));
+    } else if (name == "key" || is_form_signature_field(name) || is_listed(kHeaderFields, name)) {
+        return error(Code::invalid_argument, "the field " + excerpt(name) + " is repeated");
+    } else {
+        earlier->second.append(",").append(value);
+    }
+    return {};
+}
+
 Status add_as_header(const std::string& field, std::string value, Request* request) {
     const std::string name = field == "acl" || field == "tagging" ? "x-amz-" + field : field;
     if (field == "tagging") {
@@ -134,12 +167,12 @@ Result<FormUpload> admit_form(const Request& post, const Form& form, int64_t now
         if (name == "bucket" && value != post.bucket)
             return error(Code::access_denied, "the form is for another bucket");
         if (name == "bucket") continue;
-        const bool is_literal = is_form_signature_field(name);
-        bytes +=
-            fields.emplace_back(name, is_literal ? value : with_file_name(value, form.file_name))
-                .second.size();
+        std::string text =
+            is_form_signature_field(name) ? value : with_file_name(value, form.file_name);
+        bytes += text.size();
         if (bytes > kFormTextBytesMax)
             return error(Code::max_post_pre_data_length_exceeded, "the file's name is too long");
+        LFS_TRY(add_field(name, std::move(text), &fields));
     }
     FormUpload upload{{post.method, post.path, post.bucket, field_value(fields, "key"), {}, {}},
                       {}};
@@ -151,7 +184,7 @@ Result<FormUpload> admit_form(const Request& post, const Form& form, int64_t now
                                  parse_number(post.header("content-length")).value_or(UINT64_MAX));
     request.path.append(post.path.ends_with('/') ? "" : "/").append(request.key);
     for (const auto& [name, value] : fields) {
-        if (name != "key" && !is_form_signature_field(name) && !name.starts_with("x-ignore-"))
+        if (is_listed(kHeaderFields, name) && !is_form_signature_field(name))
             LFS_TRY(add_as_header(name, value, &request));
     }
     return upload;

@@ -14,7 +14,7 @@
 namespace lumeofs::s3 {
 
 struct FormUpload {
-    // It has the key, and the fields as its headers. The real headers are unsigned, and left out.
+    // It has the key, and the fields of S3 instead of the real headers, which are unsigned.
     Request request;
     SizeRange sizes;
 };

@@ -55,10 +55,8 @@ Result<Reply> describe_object(const Request& request,
     Reply reply(verdict == Verdict::not_modified ? 304 : 200, "binary/octet-stream", "");
     LFS_ASSIGN(const Fields metadata, metadata_to_send(request, object.headers));
     for (const auto& [name, value] : metadata) reply.headers[name] = value;
-    // All buckets share an origin, so a page would act on the presigned URLs and stored data of the
-    // others. A browser's PDF viewer has an origin of its own, and fails in a sandbox.
-    if (reply.headers["Content-Type"] != "application/pdf")
-        reply.headers["Content-Security-Policy"] = "sandbox";
+    if (const std::string_view policy = sandbox_for(reply.headers["Content-Type"]); !policy.empty())
+        reply.headers["Content-Security-Policy"] = policy;
     if (const size_t count = stored_tags(object.headers).size(); count > 0)
         reply.headers["x-amz-tagging-count"] = std::to_string(count);
     reply.headers["ETag"] = escape_controls(validators.etag);

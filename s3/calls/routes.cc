@@ -3,7 +3,7 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
+#include <cctype>
 
 #include "common/base/text.h"
 #include "s3/protocol/encoding.h"
@@ -126,10 +126,12 @@ constexpr std::string_view kDefaultValues =
     "x-amz-object-lock-legal-hold=off x-amz-object-lock-event-hold=off "
     "x-amz-server-side-encryption-bucket-key-enabled=false";
 
-bool is_listed(std::string_view patterns, std::string_view name) {
-    return std::ranges::any_of(split(patterns, ' '), [name](std::string_view pattern) {
-        return pattern.ends_with('*') ? name.starts_with(cut(pattern, '*').first) : name == pattern;
-    });
+// S3 selects a call by a word without a value, and keeps adding such words. Other parameters that a
+// route does not know are ignored, as by Amazon S3: pages add them to defeat caches.
+bool selects_call(const std::string& name, const std::string& value) {
+    const bool is_word = !name.empty() && std::isalpha(static_cast<uint8_t>(name[0])) != 0;
+    return (is_word && value.empty() && !name.starts_with("x-")) || is_subresource(name) ||
+           is_listed("partnumber uploadid versionid", lower_case(name));
 }
 
 Status check_supported(const Request& request, const Route& route) {
@@ -137,8 +139,8 @@ Status check_supported(const Request& request, const Route& route) {
         return error(Code::not_implemented,
                      "CORS is set for all buckets: lumeofs-s3 --cors-origin");
     for (const auto& [name, value] : request.query) {
-        // S3 ignores the parameters x-*, which SDKs and users add for their logs.
-        if (name != route.selector && !name.starts_with("x-") && !is_listed(route.parameters, name))
+        if (name != route.selector && !is_listed(route.parameters, name) &&
+            selects_call(name, value))
             return error(Code::not_implemented, "?" + excerpt(name) + " is not supported");
     }
     const bool writes = request.method != "GET" && request.method != "HEAD";

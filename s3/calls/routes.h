@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The supported S3 calls. A request with a parameter, an x-amz-* header or a write condition that
+// The supported S3 calls. A request with a subresource, an x-amz-* header or a write condition that
 // its route does not know gets NotImplemented, because ignoring it could be a false success.
 // thread-safe.
 #pragma once
@@ -33,7 +33,7 @@ struct Route {
     std::string_view
         target;  // "GET /", "GET /bucket" or "GET /bucket/key"; COPY is a PUT with a source
     std::string_view selector;  // a parameter that must be present
-    // Further parameters and headers, separated by spaces. A final * matches any ending.
+    // Further parameters and headers, as patterns of is_listed().
     std::string_view parameters, headers;
     Handler* handler;
     OpenWriter* open_writer = nullptr;

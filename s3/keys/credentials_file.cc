@@ -3,6 +3,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "common/base/text.h"
 #include "s3/protocol/encoding.h"
 
@@ -46,6 +48,10 @@ Result<FixedCredentials> parse_credentials(std::string_view text) {
                 fmt::format("line {}: the value is empty or ambiguous: write it in single quotes",
                             number));
         }
+        // Such as a no-break space, copied from a web page.
+        if (&field == &found.id &&
+            std::ranges::any_of(*value, [](char one) { return static_cast<uint8_t>(one) > '~'; }))
+            return Status(Errc::config, fmt::format("line {}: the ID must be ASCII", number));
         if (!field.empty() && field != *value)
             return Status(Errc::config, fmt::format("line {} contradicts an earlier one", number));
         field = *value;

@@ -99,4 +99,10 @@ std::pair<std::string_view, std::string_view> cut(std::string_view text, char se
     return {text.substr(0, at), at == text.npos ? "" : text.substr(at + 1)};
 }
 
+bool is_listed(std::string_view patterns, std::string_view name) {
+    return std::ranges::any_of(split(patterns, ' '), [name](std::string_view pattern) {
+        return pattern.ends_with('*') ? name.starts_with(cut(pattern, '*').first) : name == pattern;
+    });
+}
+
 }  // namespace lumeofs::s3

@@ -29,5 +29,7 @@ std::string_view without_quotes(std::string_view text);
 std::vector<std::string_view> split(std::string_view text, char separator);  // "" has no items
 // The text before and after the first separator. Without one, the second is empty.
 std::pair<std::string_view, std::string_view> cut(std::string_view text, char separator);
+// `patterns` are separated by spaces. A final * matches any ending.
+bool is_listed(std::string_view patterns, std::string_view name);
 
 }  // namespace lumeofs::s3

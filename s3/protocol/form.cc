@@ -115,8 +115,7 @@ Status FormDecoder::start_part(std::string_view headers, const OpenFile& open_fi
     }
     std::string name = lower_case(field_value(disposition, "name"));
     if (name.empty()) return malformed_form("a part has no name");
-    if (name == "file" ? has_file_ : !has_file_ && find_field(form_.fields, name) != nullptr)
-        return error(Code::invalid_argument, "the field " + excerpt(name) + " is repeated");
+    if (name == "file" && has_file_) return error(Code::invalid_argument, "the form has two files");
     if (name != "file") {
         expected_ = Expected::text;
         collects_text_ = !has_file_;

@@ -17,7 +17,7 @@
 namespace lumeofs::s3 {
 
 struct Form {
-    Fields fields;          // names are unique and in lower case
+    Fields fields;          // names are in lower case, and may be repeated
     std::string file_name;  // without a directory
 };
 

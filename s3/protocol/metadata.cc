@@ -16,6 +16,8 @@ constexpr std::string_view kStandardHeaders[] = {"Cache-Control",
                                                  "Content-Language",
                                                  "Content-Type",
                                                  "Expires"};
+constexpr std::string_view kPlayedTypes =
+    "audio/* video/* application/ogg application/vnd.apple.mpegurl application/x-mpegurl";
 
 std::string without_aws_chunked(std::string_view encodings) {
     std::string rest;
@@ -64,6 +66,15 @@ Result<Fields> metadata_to_send(const Request& request, const Fields& stored) {
             sent.emplace_back(name, value);
     }
     return sent;
+}
+
+std::string_view sandbox_for(std::string_view content_type) {
+    const std::string type = lower_case(trim(cut(content_type, ';').first));
+    // The PDF viewer has an origin of its own, and fails in a sandbox. After a comma may come a
+    // second type, which a browser prefers.
+    if (type == "application/pdf" && content_type.find(',') == content_type.npos) return "";
+    // The player is a page that fetches its own URL. It needs the origin, but no script.
+    return is_listed(kPlayedTypes, type) ? "sandbox allow-same-origin" : "sandbox";
 }
 
 }  // namespace lumeofs::s3

@@ -119,6 +119,8 @@ Result<Request> parse_request(std::string_view method,
     LFS_ASSIGN(request.path, decode_uri_part(cut(uri, '?').first, UriPart::path));
     LFS_ASSIGN(request.query, parse_query(cut(uri, '?').second));
     request.bucket = bucket_of_host(request.header("host"), domains);
+    request.resource = request.bucket.empty() ? "" : "/" + request.bucket;
+    request.resource += cut(uri, '?').first;
     const std::string_view rest = std::string_view(request.path).substr(1);
     request.key = request.bucket.empty() ? cut(rest, '/').second : rest;
     if (request.bucket.empty()) request.bucket = cut(rest, '/').first;

@@ -23,6 +23,7 @@ struct Request {
     std::string bucket, key;  // each may be empty
     Fields query;             // names are unique
     Fields headers;           // names are unique and in lower case
+    std::string resource = {};  // the path as it was sent, after the bucket that the host names
 
     bool has_header(std::string_view name) const { return find_field(headers, name) != nullptr; }
     std::string header(std::string_view name) const { return field_value(headers, name); }

@@ -213,11 +213,15 @@ Status verify_version_2(const Request& request,
         if (!value.empty()) query.append("=").append(value);
     }
     const auto signs = [&](const std::string& path) {
-        return matches_version_2(signature, secret, head + uri_encode(path, UriPart::path) + query);
+        return matches_version_2(signature, secret, head + path + query);
     };
-    const std::string bucket = "/" + request.bucket;
-    const bool is_right = (!request.bucket.empty() && signs(bucket + "/" + request.key)) ||
-                          (request.key.empty() && signs(bucket));
+    // The signature covers the path as it is sent. But a plus sign in it may mean a space.
+    if (request.resource.find('+') == std::string::npos && signs(request.resource)) return {};
+    // Browsers and proxies change the encoding on the way.
+    const std::string bucket = uri_encode("/" + request.bucket, UriPart::path);
+    const std::string object = bucket + "/" + uri_encode(request.key, UriPart::path);
+    const bool is_right =
+        (!request.bucket.empty() && signs(object)) || (request.key.empty() && signs(bucket));
     return is_right ? Status() : wrong_signature();
 }
 

@@ -12,7 +12,7 @@ foreach(name backup grant input journal login messages s3 token)
     target_link_libraries(fuzz_${name} PRIVATE lumeo_rpc)
 endforeach()
 target_link_libraries(fuzz_backup PRIVATE lumeo_backup)
-target_link_libraries(fuzz_s3 PRIVATE lumeo_s3_protocol lumeo_admin)
+target_link_libraries(fuzz_s3 PRIVATE lumeo_s3_protocol lumeo_admin lumeo_config)
 target_link_libraries(fuzz_input PRIVATE lumeo_config)
 if(LUMEO_FUZZ)  # only these files, not all of a chunkd, client or gateway
     target_sources(fuzz_grant PRIVATE ../../chunkd/service/admission.cc ../../chunkd/replication/base/configuration.cc)

@@ -283,7 +283,24 @@ def forms_and_urls_work_with_both_signatures(site, bucket):
     assert send("PUT", put, None, {"x-amz-copy-source": "a/b"})[0] == "SignatureDoesNotMatch"
 
 
+def input_without_a_meaning_is_ignored(site, bucket):
+    s3, name = site.client(site.url, signature="s3"), {"Bucket": bucket, "Key": "k"}
+    put, get = (s3.generate_presigned_url(call, name) for call in ("put_object", "get_object"))
+    for extra in "&_=1", "&v=2", "&1700000000":
+        assert send("PUT", put + extra, extra)[0] == 200
+        assert send("GET", get + extra) == (200, extra.encode())
+    for extra in "&retention", "&aFutureCall=", "&uploadid=1":
+        assert send("PUT", put + extra, b"other")[0] == "NotImplemented", extra
+    assert send_signed(site, "PUT", f"/{bucket}/k?partNumber=1", b"other") == "NotImplemented"
+    assert send("GET", get) == (200, b"&1700000000")
+    own = {"photo[title]": "A report", "caption": "Two\r\nlines", "if-wanted": "yes"}
+    for fields, result in (own, 204), ({"x-amz-storage-class": "GLACIER"}, "NotImplemented"):
+        form = s3.generate_presigned_post(bucket, "form", dict(fields), [fields])
+        assert post(form, b"data")[0] == result
+
+
 CHECKS = (reads_have_ranges_conditions_and_metadata, only_signed_requests_pass,
           a_refused_write_changes_nothing, names_stay_text, similar_names_stay_apart,
           parts_are_copied_and_have_checksums, defaults_of_current_clients_pass,
-          tags_follow_their_object, forms_and_urls_work_with_both_signatures)
+          tags_follow_their_object, forms_and_urls_work_with_both_signatures,
+          input_without_a_meaning_is_ignored)

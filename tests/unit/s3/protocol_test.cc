@@ -179,6 +179,29 @@ TEST_CASE("a URL of Signature Version 2 holds only for its time, call and header
         CHECK_MESSAGE(sent(change.first, change.second) == "SignatureDoesNotMatch", change.second);
 }
 
+TEST_CASE("Signature Version 2 covers the path as it is sent, unless that has two readings") {
+    const auto sent =
+        [](const std::string& signed_path, const std::string& path, const char* host) {
+            const std::string mac =
+                hmac(Algorithm::sha1, kExampleSecret, "GET\n\n\n2000000000\n" + signed_path);
+            return outcome(receive(
+                fmt::format("GET {}?AWSAccessKeyId=a&Expires=2000000000&Signature={}\nHost:{}",
+                            path,
+                            uri_encode(to_base64(mac), UriPart::query),
+                            host),
+                ""));
+        };
+    for (const std::string key : {"/a(1)", "/day=1/a,b", "/a%7Eb", "/%c3%b6", "/a%2Bb"}) {
+        CAPTURE(key);
+        CHECK(sent("/b" + key, "/b" + key, "s3.test") == "ok");
+        CHECK(sent("/b" + key, key, "b.s3.test") == "ok");
+        CHECK(sent("/b" + key, "/b" + key, "c.s3.test") == "SignatureDoesNotMatch");
+    }
+    CHECK(sent("/b/a%281%29", "/b/a(1)", "s3.test") == "ok");
+    CHECK(sent("/b/a%20b", "/b/a%2520b", "s3.test") == "SignatureDoesNotMatch");
+    CHECK(sent("/b/a+b", "/b/a+b", "s3.test") == "SignatureDoesNotMatch");
+}
+
 TEST_CASE("a form decodes the same in pieces of any size, up to its limit") {
     const std::string pieces[] = {"\r\n", "\r\n-", "\r\n--", "\r\n--b", "x--B", "\r", "data"};
     for (uint64_t seed = 0; seed < 300; ++seed) {
@@ -200,7 +223,6 @@ TEST_CASE("a form decodes the same in pieces of any size, up to its limit") {
     CHECK(decoded(form_part("name=a", large) + file) == "MaxPostPreDataLengthExceededError");
     CHECK(decoded(form_part("name=" + large, "") + file) == "MaxPostPreDataLengthExceededError");
     CHECK(decoded(file + file) == "InvalidArgument");
-    CHECK(decoded(form_part("name=a", "") + form_part("name=A", "") + file) == "InvalidArgument");
     CHECK(decoded(form_part("name=file", "a\r\n--Bb")) == "MalformedPOSTRequest");
 }
 
@@ -226,6 +248,31 @@ TEST_CASE("a form needs a condition for each field, and meets them all") {
     CHECK(posted("[", images, {key, {"content-type", "image/png"}}) == "ok");
     CHECK(posted("[", images, {key, {"content-type", "image/png,text/html"}}) == "AccessDenied");
     CHECK(posted("[", images, {key, {"content-type", "image/\r\na:b"}}) == "InvalidArgument");
+
+    const std::string own = R"([{"tags[]": "a\r\n,b"},)";
+    CHECK(posted("[", own, {key, {"tags[]", "a\r\n"}, {"tags[]", "b"}}) == "ok");
+    CHECK(posted("[", own, {key, {"tags[]", "a\r\n"}}) == "AccessDenied");
+    for (const char* name : {"key", "policy", "acl", "x-amz-meta-a"})
+        CHECK_MESSAGE(posted("", "", {key, {name, "u/"}, {name, "u/"}}) == "InvalidArgument", name);
+
+    CHECK(posted("9]]", "9],\n]", {key}) == "ok");
+    CHECK(posted("u/", R"(\$\\$\v)", {{"key", "$\\$\v"}}) == "ok");
+    CHECK(post_form("{\n\"a\" 1}", {key}).status().text().find("line 2, column 5") !=
+          std::string::npos);
+}
+
+TEST_CASE("only a PDF leaves the sandbox, and only a player keeps its origin") {
+    for (const char* type : {"application/pdf", "Application/PDF ; charset=binary"})
+        CHECK_MESSAGE(sandbox_for(type).empty(), type);
+    for (const char* type : {"video/webm", "Audio/WAV", "video/mp4; codecs=\"a, b\""})
+        CHECK_MESSAGE(sandbox_for(type) == "sandbox allow-same-origin", type);
+    for (const char* type : {"",
+                             "text/html",
+                             "image/svg+xml",
+                             "application/pdf+xml",
+                             "application/pdf,text/html",
+                             "application/pdf;a=b,text/html"})
+        CHECK_MESSAGE(sandbox_for(type) == "sandbox", type);
 }
 
 TEST_CASE("tags are accepted up to their limits") {
@@ -266,6 +313,19 @@ TEST_CASE("an origin is allowed only by its whole pattern") {
         CHECK(!parse_origin_pattern(text));
 }
 
+TEST_CASE("only a named origin may send credentials") {
+    const auto headers = [](const std::vector<std::string>& patterns) {
+        http::Reply reply(200, "a/b", "");
+        Cors(patterns, *parse_head("GET /\norigin:https://a.test")).add_headers(&reply);
+        return reply.headers;
+    };
+    const char* name = "Access-Control-Allow-Credentials";
+    CHECK(headers({"https://a.test", "*"})[name] == "true");
+    CHECK(headers({"https://*.test"})[name] == "true");
+    CHECK(!headers({"https://b.test", "*"}).contains(name));
+    CHECK(!headers({"https://b.test"}).contains(name));
+}
+
 TEST_CASE("a credentials file has the secret that its writer means, or is refused") {
     const auto secret = [](const std::string& line) {
         const auto found = parse_credentials("# keys\nAWS_ACCESS_KEY_ID=id\n" + line + "\n");
@@ -287,6 +347,7 @@ TEST_CASE("a credentials file has the secret that its writer means, or is refuse
                              "=a'b'",
                              "=a\nAWS_SECRET_ACCESS_KEY=b"})
         CHECK_MESSAGE(secret(name + rest) == "refused", rest);
+    CHECK(!parse_credentials("AWS_ACCESS_KEY_ID=id\u00a0\n" + name + "=a"));
 }
 
 TEST_CASE("the parsers keep their properties on damaged requests") {
