@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/admin/health/capacity.h"
 
+#include <utility>
+
 #include "metad/admin/health/diagnose.h"
 #include "metad/chunks/state/shared_disks.h"
 
@@ -13,8 +15,12 @@ Json capacity_json(const Facts& facts) {
         return node.online() && !node.decommissioning;
     };
     SharedDisks shared;
+    // While too few are online for all replicas, the absent ones keep their part of a shared disk:
+    // they will need it for the missing replicas.
+    auto sharers = std::ranges::count_if(facts.chunkds, counts);
     for (const ChunkdFacts& node : facts.chunkds) {
-        if (counts(node)) shared.add(node.host, node.disks);
+        if (counts(node) || (!node.decommissioning && std::cmp_less(sharers++, facts.wanted)))
+            shared.add(node.host, node.disks);
     }
     for (const ChunkdFacts& node : facts.chunkds) {
         if (!counts(node)) continue;

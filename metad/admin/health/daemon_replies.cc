@@ -23,8 +23,6 @@ RunningProgram running_program_in(const ReplyObject& reply) {
 void read_chunkd_status(const ReplyObject& reply, DaemonStatus& status) {
     status.is_open = reply.value("is_open").flag();
     status.io_latency_ms = reply.value("io_latency_ms").real();
-    status.read_mbps = reply.value("read_mbps").real();
-    status.write_mbps = reply.value("write_mbps").real();
     status.bad_blocks = reply.number("bad_blocks");
     for (const ReplyObject& bad : reply.items("first_bad_blocks"))
         status.first_bad_blocks.emplace_back(ChunkId{bad.number("chunk")}, bad.number("block"));

@@ -75,7 +75,6 @@ struct DaemonStatus {
     std::string stalling;
 
     // Of a chunkd.
-    double read_mbps = 0, write_mbps = 0;
     uint64_t bad_blocks = 0;
     uint64_t repaired_blocks = 0;
     std::vector<ChunkBlock> first_bad_blocks;

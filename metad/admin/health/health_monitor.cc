@@ -56,10 +56,7 @@ void HealthMonitor::measure() {
     for (const auto& [name, one] : leader_.requests->operations())
         reading.requests.add(one.times.ever());
     for (const auto& [name, seen] : seen_) {
-        if (!seen.fresh) continue;
-        reading.read_mbps += seen.status.read_mbps;
-        reading.write_mbps += seen.status.write_mbps;
-        reading.servers[name] = seen.status.json;
+        if (seen.fresh) reading.servers[name] = seen.status.json;
     }
     if (last_) reading.usage = capacity_and_usage(last_->facts, leader_.state);
     series_.measure(reading);

@@ -63,6 +63,20 @@ Json section_json(std::string_view server, std::string_view section, Json point)
     return point;
 }
 
+// A status has the rates of its moment, which can be many times those of the step. They stay only
+// if the totals do not continue those of `before`, as after a restart.
+Json with_mean_rates(Json status, const Json& before) {
+    constexpr std::pair<const char*, const char*> kTotals[] = {{"read_mbps", "read_bytes"},
+                                                               {"write_mbps", "written_bytes"}};
+    const double seconds = (status["clock_ms"].real() - before["clock_ms"].real()) / 1e3;
+    for (const auto& [rate, total] : kTotals) {
+        const uint64_t first = before[total].number(), last = status[total].number();
+        if (seconds >= 1 && !before[total].is_null() && first <= last)
+            status.set(rate, as_mbps(static_cast<double>(last - first) / seconds));
+    }
+    return status;
+}
+
 Json server_figures(Json status) {
     if (!status["disks"].is_null()) {
         uint64_t free = 0;
@@ -128,14 +142,22 @@ void Series::measure(const Reading& reading) {
         return step.count == 0 ? Json() : Json(as_ms(step.quantile(share)));
     };
     Json servers = Json::object();
-    for (const auto& [name, status] : reading.servers) servers.set(name, server_figures(status));
+    double read_mbps = 0, write_mbps = 0;
+    for (const auto& [name, now] : reading.servers) {
+        const auto before = begun->servers.find(name);
+        const Json status =
+            before == begun->servers.end() ? now : with_mean_rates(now, before->second);
+        read_mbps += status["read_mbps"].real();
+        write_mbps += status["write_mbps"].real();
+        servers.set(name, server_figures(status));
+    }
     Json point = {
         {"clock_ms", reading.wall / kMillisecond},
         {"ops_per_s", static_cast<double>(step.count) * 1e3 / as_ms(reading.now - begun->now)},
         {"p50_ms", time(0.5)},
         {"p99_ms", time(0.99)},
-        {"read_mbps", reading.read_mbps},
-        {"write_mbps", reading.write_mbps},
+        {"read_mbps", read_mbps},
+        {"write_mbps", write_mbps},
         {"servers", servers}};
     for (size_t i = 1; i < tiers_.size(); ++i)
         summarize_step(tiers_[i - 1].journal.lines(), tiers_[i], reading.wall);

@@ -32,7 +32,6 @@ public:
     struct Reading {
         Nanos now = 0, wall = 0;
         Histogram requests;                        // all since the start
-        double read_mbps = 0, write_mbps = 0;      // of all disks of the chunkds
         std::map<std::string, Json> servers = {};  // their answers to GET /status, by name
         Json usage = {};                           // see health/capacity.h
     };

@@ -165,8 +165,7 @@ TEST_CASE("chunkd queries: verification, garbage, disk figures and release need 
 TEST_CASE("chunkd queries: an incomplete status still reports its other problems") {
     const Json oldest = Json::parse(R"({"release":"1","newest_format":1,"restart_needed":false,
         "start":"9","clock_ms":1,"debug_log":false,"http_address":null,"http_trouble":null,
-        "role":"chunkd","is_open":true,"bad_blocks":3,"first_bad_blocks":[],"read_mbps":0,
-        "write_mbps":0,"io_latency_ms":0})");
+        "role":"chunkd","is_open":true,"bad_blocks":3,"first_bad_blocks":[],"io_latency_ms":0})");
     CHECK(parse_daemon_status(oldest).completeness.is_ok());
     for (const Json& variant : without_one_key(oldest)) {
         CAPTURE(variant.compact());

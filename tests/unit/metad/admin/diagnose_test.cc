@@ -4,6 +4,7 @@
 #include <doctest/doctest.h>
 
 #include "common/base/words.h"
+#include "metad/admin/health/capacity.h"
 #include "metad/chunks/repair/planner.h"
 
 namespace lumeofs::metad {
@@ -281,6 +282,19 @@ TEST_CASE("a large chunkd holds only one copy of each chunk") {
     CHECK(after_copies(Facts(), {10, 40, 10, 10}) == 15);
     CHECK(after_copies(Facts(), {30, 30, 30, 30}) == 40);
     CHECK(after_copies(Facts(), {30}) == 0);
+}
+
+TEST_CASE("the free space of a shared disk does not change when chunkds stop") {
+    Facts facts = all_well();
+    for (ChunkdFacts& node : facts.chunkds) {
+        wire::DiskInfoT& disk = node.disks.emplace_back();
+        disk.file_system = 1;
+        disk.unallocated_bytes = node.free_bytes = 1'200;
+    }
+    for (size_t stopped = 0; stopped < 3; ++stopped) {
+        CHECK_MESSAGE(capacity_json(facts)["usable_free_bytes"].number() == 400, stopped);
+        facts.chunkds[stopped].state = wire::NodeState::maintenance;
+    }
 }
 
 TEST_CASE("a node may not stop while it is needed, or while that is not known") {

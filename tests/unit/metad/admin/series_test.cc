@@ -41,6 +41,24 @@ TEST_CASE_FIXTURE(MeasuredSeries, "series: a point covers its own step, and an h
     CHECK(points(kHour).size() == 360);
 }
 
+TEST_CASE_FIXTURE(MeasuredSeries, "series: a burst is spread over its step") {
+    const auto written = [&](uint64_t total, double present_mbps) {
+        for (const char* name : {"datanode-1", "datanode-2"}) {
+            reading.servers[name] = {{"clock_ms", reading.wall / kMillisecond},
+                                     {"written_bytes", total},
+                                     {"write_mbps", present_mbps}};
+        }
+        step();
+        const double own = points(kHour, "datanode-1").back()["write_mbps"].real();
+        CHECK(points(kHour).back()["write_mbps"].real() == 2 * own);
+        return own;
+    };
+    CHECK(written(900'000'000, 0) == 0);
+    CHECK(written(950'000'000, 50) == 5);
+    CHECK(written(950'000'000, 4) == 0);
+    CHECK(written(1'000'000, 1) == 1);  // after a restart
+}
+
 TEST_CASE_FIXTURE(MeasuredSeries,
                   "series: a summary has the mean rate, worst latency and last size") {
     constexpr uint64_t kPebibyte = uint64_t{1} << 50;
