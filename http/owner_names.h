@@ -8,8 +8,9 @@
 
 namespace lumeofs::http {
 
-// Adds "owner_name" to each item with a "uid", or with the "kind" user or group and an "id".
+// Adds "owner_name" to each item or its "removed_by" with a "uid", to each item with the "kind"
+// user or group and an "id", and to each problem or event about the quota of one.
 // An item whose ID is unknown, or any while the name service hangs, stays as it is.
-void add_owner_names(Json* list);
+void add_owner_names(Json* answer);
 
 }  // namespace lumeofs::http

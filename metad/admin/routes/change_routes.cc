@@ -24,6 +24,14 @@ std::string change_cursor_text(const ChangeCursor& cursor) {
     return cursor_text({cursor.generation, cursor.number});
 }
 
+Status check_change_kind(const Json& name) {
+    const auto is_named = [&name](wire::ChangeKind kind) {
+        return name.text() == wire::EnumNameChangeKind(kind);
+    };
+    if (name.is_null() || std::ranges::any_of(wire::EnumValuesChangeKind(), is_named)) return {};
+    return Status(Errc::inval, "change must be a kind of change, such as removed");
+}
+
 Result<ChangeQuery> change_query_in(Leader& leader, const ApiRequest& request) {
     const Json& given = request.arguments;
     ChangeQuery query{request.root};
@@ -49,6 +57,7 @@ Result<ChangeQuery> change_query_in(Leader& leader, const ApiRequest& request) {
         LFS_ASSIGN(const uint64_t uid, request.number("uid", 0, 0, UINT32_MAX));
         query.uid = static_cast<uint32_t>(uid);
     }
+    LFS_TRY(check_change_kind(given["change"]));
     LFS_ASSIGN(query.limit, request.limit());
     query.backwards = given["newest"].flag();
     return query;
@@ -70,9 +79,16 @@ struct ChangeListing : std::enable_shared_from_this<ChangeListing> {
           managed(leader_in, request),
           query(std::move(first)),
           done(std::move(answer)),
+          only_kind(request.arguments["change"].text()),
           wants_links(request.arguments["links"].flag()),
           deadline(leader_in.loop.now() +
                    (request.arguments["wait"].flag() ? ChangeWaits::kWaitMax : 0)) {}
+
+    // A gap may hide changes of any kind.
+    bool is_wanted(wire::ChangeKind kind) const {
+        return only_kind.empty() || kind == wire::ChangeKind::gap ||
+               only_kind == wire::EnumNameChangeKind(kind);
+    }
 
     Json record_json(const ChangeRow& row, uint32_t generation, size_t* path_bytes) const {
         const auto path = [path_bytes](const std::optional<ChangePlace>& place) {
@@ -106,6 +122,7 @@ struct ChangeListing : std::enable_shared_from_this<ChangeListing> {
             if (wants_links) part.limit = std::min(part.limit, kLinkedRecordsPerStep);
             page = leader.state.read_changes(part);
             for (const ChangeRow& row : page.rows) {
+                if (!is_wanted(row.kind)) continue;
                 found.push_back(record_json(row, page.next.generation, &path_bytes));
                 if (path_bytes < kChangePathBytesPerAnswer) continue;
                 page.next.number = row.number;
@@ -146,6 +163,7 @@ struct ChangeListing : std::enable_shared_from_this<ChangeListing> {
     const ManagedKeys managed;
     ChangeQuery query;
     const ApiDone done;
+    const std::string only_kind;  // "": all
     const bool wants_links;
     const Nanos deadline;
     std::vector<Json> items;
