@@ -12,6 +12,7 @@ const GIVE_UP_MS = 15000;
 let questions = new Map(); // by path: {value, error, at}, and what the timer needs
 let before = new Map();
 let draw;
+let offer = {}; // the last token that was entered in vain: {path, error}
 
 // The token lives as long as the tab, and goes nowhere but into a header.
 export const hasToken = () => sessionStorage.getItem("token") != null;
@@ -19,11 +20,21 @@ export function setToken(token) {
   if (token) sessionStorage.setItem("token", token);
   else sessionStorage.removeItem("token");
   questions.clear();
+  offer = {};
   redraw();
 }
 
+// It replaces the stored token only if it opens `path`, so that a mistake loses no access.
+export async function offerToken(token, path) {
+  const { error } = await get(path, token);
+  if (!needsToken(error) && !isSilence(error)) return setToken(token);
+  offer = { path, error };
+  redraw();
+}
+export const offerError = (path) => offer.path === path && offer.error;
+
 export function ask(path, every = EVERY_MS) {
-  const question = questions.get(path) ?? before.get(path) ?? { ended: -Infinity };
+  const question = questions.get(path) ?? before.get(path) ?? { path, ended: -Infinity };
   question.every = questions.has(path) ? Math.min(every, question.every) : every;
   questions.set(path, question);
   return question;
@@ -45,21 +56,26 @@ export const needsToken = (error) => ["token_required", "forbidden"].includes(er
 // No answer came, so the last one is the best there is. Any other error is an answer.
 export const isSilence = (error) => ["silent", "unreachable", "busy"].includes(error?.code);
 
-async function send(path, question) {
-  question.sent = performance.now();
-  let error;
+// {value} or {error}
+async function get(path, token) {
   try {
     const response = await fetch(`api/v1${path}`, {
-      headers: hasToken() ? { Authorization: `Bearer ${sessionStorage.getItem("token")}` } : {},
+      headers: token ? { Authorization: `Bearer ${token}` } : {},
       cache: "no-store",
       signal: AbortSignal.timeout(GIVE_UP_MS),
     });
     const body = await response.json();
-    if (response.ok) Object.assign(question, { value: body, at: new Date() });
-    else error = { code: body.error.code, message: body.error.message, next: body.error.next };
+    if (response.ok) return { value: body };
+    return { error: { code: body.error.code, message: body.error.message, next: body.error.next } };
   } catch {
-    error = { code: "silent", message: `${location.host} does not respond` };
+    return { error: { code: "silent", message: `${location.host} does not respond` } };
   }
+}
+
+async function send(path, question) {
+  question.sent = performance.now();
+  const { value, error } = await get(path, sessionStorage.getItem("token"));
+  if (!error) Object.assign(question, { value, at: new Date() });
   if (error && !isSilence(error)) question.value = undefined;
   Object.assign(question, { error, sent: undefined, ended: performance.now() });
   redraw();

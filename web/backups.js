@@ -2,7 +2,7 @@
 // The metadata backups: the schedule, each server's progress, and the stored full backups.
 import { ask } from "./api.js";
 import { h } from "./dom.js";
-import { answer, fields, nodeLink, note, section, state, table, time } from "./parts.js";
+import { answer, fields, nodeLink, note, prose, section, state, table, time } from "./parts.js";
 import { count, size, whole } from "./words.js";
 
 const EVERY_MS = 6000;
@@ -46,8 +46,12 @@ function fileTable(items) {
       File: (one) => h("span.path", one.file),
       "#Inodes": (one) => whole(one.inodes),
       "#Size": (one) => size(one.size_bytes),
-    }, "No metadata server has written a backup."),
-    items.length === SHOWN && h("p.more", h("code", "lumeofs backup list"), " shows the rest."),
+    }, "The metadata servers know of no backup on their hosts."),
+    h("p.more", prose("Listed are the backups that the metadata servers have written themselves, not those " +
+      "that `lumeofs backup now --to DIR` has fetched. A server notices within a minute that its newest backup " +
+      "is gone. An older one leaves the list with the next full backup. " +
+      "`lumeofs backup list DIR` shows what a directory holds now.")),
+    items.length === SHOWN && h("p.more", `These are the newest ${SHOWN}.`),
   ];
 }
 

@@ -62,15 +62,25 @@ function largest(volume, query) {
     adminAnswer(askPages(asked, { pages: 50, every: SEARCH_EVERY_MS }), "lumeofs largest", list));
 }
 
+// The share of the limit that is reached first.
+function quotaShare(one, unit) {
+  const limit = one[`soft_${unit}`] ?? one[`limit_${unit}`];
+  return limit ? one[`used_${unit}`] / limit : 0;
+}
+
 function quotaTable(items, subject, empty) {
-  const used = (now, limit, text) => (limit
-    ? h("div.space", fill("Quota used", (100 * now) / limit), `${text(now)} of ${text(limit)}`)
-    : text(now));
+  const used = (unit, text) => (one) => {
+    const [now, soft, hard] = ["used", "soft", "limit"].map((name) => one[`${name}_${unit}`]);
+    if (!soft && !hard) return text(now);
+    return h("div.space", fill("Quota used", 100 * quotaShare(one, unit)),
+      `${text(now)} of ${text(soft ?? hard)}`,
+      soft && h("div", hard ? `soft; hard ${text(hard)}` : "soft"));
+  };
   return table(items, {
     ...subject,
     State: (one) => state(one.state, { ok: "good", full: "bad" }[one.state] ?? "warn"),
-    Bytes: (one) => used(one.used_bytes, one.limit_bytes ?? one.soft_bytes, size),
-    Inodes: (one) => used(one.used_inodes, one.limit_inodes ?? one.soft_inodes, whole),
+    Bytes: used("bytes", size),
+    Inodes: used("inodes", whole),
   }, empty);
 }
 
@@ -79,10 +89,11 @@ const directoryQuotas = ({ items, next }) => [
   next && restIn("lumeofs quota list"),
 ];
 
-// Owners at their limits come first, then the largest.
+// Owners at their limits come first, then those nearest to one, then the largest.
 function ownerQuotas({ items, next, accounting }) {
+  const share = (one) => Math.max(quotaShare(one, "bytes"), quotaShare(one, "inodes"));
   const ranked = [...items].sort((a, b) =>
-    (a.state === "ok") - (b.state === "ok") || b.used_bytes - a.used_bytes);
+    (a.state === "ok") - (b.state === "ok") || share(b) - share(a) || b.used_bytes - a.used_bytes);
   const Owner = (one) =>
     [h("b.text", `${one.kind} ${one.owner_name ?? one.id ?? "default"}`), one.owner_name && h("div.small", `id ${one.id}`)];
   return [
@@ -96,6 +107,7 @@ const trash = ({ items, next }) => [
   table(items, {
     File: (one) => h("span.path", one.path),
     Owner: user,
+    "Deleted by": ({ removed_by }) => removed_by && [user(removed_by), h("div.small.text", removed_by.host)],
     "#Size": (one) => size(one.size),
     "#Deleted": (one) => time(one.removed_at),
     "#Kept until": (one) => time(one.until_at),

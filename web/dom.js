@@ -36,9 +36,17 @@ export function h(name, ...rest) {
 
 // Makes the children of `shown` like those of `fresh`, and touches only what differs: a selection,
 // the focus and a half typed token outlast it. The inside of an element with data-own is left alone.
+// An element with data-key stays itself while its siblings come and go.
 export function patch(shown, fresh) {
   const wanted = [...fresh.childNodes];
+  const keyed = new Map([...shown.children].map((child) => [child.dataset.key, child]));
   wanted.forEach((next, i) => {
+    if (next.dataset?.key) {
+      const same = keyed.get(next.dataset.key);
+      keyed.delete(next.dataset.key);
+      if (same?.parentNode !== shown) return shown.insertBefore(next, shown.childNodes[i] ?? null);
+      while (shown.childNodes[i] !== same) shown.childNodes[i].remove();
+    }
     const old = shown.childNodes[i];
     if (!old) return shown.append(next);
     if (old.nodeName !== next.nodeName || old.dataset?.own !== next.dataset?.own) {
@@ -52,7 +60,9 @@ export function patch(shown, fresh) {
       if (!next.hasAttribute(name)) old.removeAttribute(name);
     }
     for (const { name, value } of next.attributes) {
-      if (old.getAttribute(name) !== value) old.setAttribute(name, value);
+      if (old.getAttribute(name) === value) continue;
+      old.setAttribute(name, value);
+      if (name === "value" && old.nodeName === "INPUT") old.value = value; // also after typing
     }
     if (!old.dataset.own) patch(old, next);
   });

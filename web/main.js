@@ -2,11 +2,11 @@
 // The frame of all pages: addresses, the verdict on the cluster, and the way in with a token.
 // An address is #/PAGE[/SUBJECT][?QUERY]. A page is a function from the cluster to elements.
 import { access } from "./access.js";
-import { hasToken, needsToken, redraw, setToken, watch } from "./api.js";
+import { hasToken, needsToken, offerError, offerToken, redraw, setToken, watch } from "./api.js";
 import { backups } from "./backups.js";
 import { capacity } from "./capacity.js";
 import { changes } from "./changes.js";
-import { cluster } from "./cluster.js";
+import { STATUS, cluster } from "./cluster.js";
 import { data } from "./data.js";
 import { disks } from "./disks.js";
 import { h, patch, visible } from "./dom.js";
@@ -14,7 +14,9 @@ import { events } from "./events.js";
 import { jobs } from "./jobs.js";
 import { nodes } from "./nodes.js";
 import { now } from "./now.js";
-import { addressWith, command, note, problemTone, prose, state, tokenField, toneOf } from "./parts.js";
+import {
+  addressWith, command, note, pageAddress, problemTitle, problemTone, prose, state, tokenField, tokenRefusal, toneOf,
+} from "./parts.js";
 import { paintPlots } from "./plots.js";
 import { policies } from "./policies.js";
 import { settings } from "./settings.js";
@@ -35,7 +37,7 @@ function route() {
 
 function header(page, { status, at, stale }) {
   const link = (name) =>
-    h("a", { href: `#/${name}`, "aria-current": name === page && "page" }, capital(name));
+    h("a", { href: pageAddress(name, status), "aria-current": name === page && "page" }, capital(name));
   return h("header.top-bar", h("div.inside",
     h("a.brand", { href: "#/now" }, h("img", { src: "web/icon.svg", alt: "Home" }), "LumeoFS"),
     h("nav.pages", { "aria-label": "Pages" }, Object.keys(PAGES).map(link)),
@@ -50,7 +52,7 @@ function problemLine(problems) {
     return state(same.length > 1 ? `${name} ×${same.length}` : name, problemTone(shown));
   };
   return h("a.folded", { href: "#/now" }, [...new Set(problems.map((one) => one.code))].map(code),
-    problems.length === 1 ? h("span", problems[0].title) : h("span.details", "Details"));
+    problems.length === 1 ? h("span", problemTitle(problems[0])) : h("span.details", "Details"));
 }
 
 // The first page has the problems in full; all others have one line for them.
@@ -62,13 +64,12 @@ function verdict({ status, at, stale }, page) {
     page !== "now" && status.problems.length > 0 && problemLine(status.problems));
 }
 
-function staleNotice({ stale, at, metads }) {
+function staleNotice({ stale, at, others }) {
   const link = (one) =>
     h("a", { href: `${location.protocol}//${one.http_address}/${location.hash}` }, one.id);
-  const others = metads.filter((one) => one.http_address !== location.host);
   return h("div.card.notice", { role: "alert" },
     h("h2", "This page is stale"),
-    h("p", `${capital(stale.message)}. `, at && `The data below is from ${clock(at)}. `,
+    h("p", prose(`${capital(stale.message)}. `), at && `The data below is from ${clock(at)}. `,
       "The cluster may still be available without this server. Retrying."),
     others.length > 0 && h("p.links", "Other metadata servers:", others.map(link)),
     command("lumeofs status"));
@@ -86,12 +87,12 @@ function refused({ code, message }) {
       h("p", `Or use an SSH tunnel and open localhost:${port}:`),
       command(`ssh -L ${port}:localhost:${port} ${location.hostname}`));
   }
-  return h("form.card.door", h("h1", "This cluster requires a token"),
+  return h("form.card.door", { "data-opens": STATUS }, h("h1", "This cluster requires a token"),
     h("p", "A read-only token is enough. It is stored until you close this tab."),
     command("lumeofs token create --role metrics --name dashboard"),
     tokenField("Token"),
     h("button.primary", "Open"),
-    hasToken() && h("p", { role: "alert" }, state("refused", "bad"), ` ${capital(message)}`));
+    tokenRefusal(offerError(STATUS) || (hasToken() && { message })));
 }
 
 function footer({ status }) {
@@ -123,11 +124,12 @@ function draw() {
   const word = known.stale ? "stale" : known.status?.health;
   document.title = [word && capital(word), capital(visible(where.page)), "LumeoFS"]
     .filter(Boolean).join(" · ");
+  const page = content(known, where); // before the header, whose links follow its volume
   patch(document.getElementById("app"), h("div",
     header(where.page, known),
     h("main.inside",
       h("div", known.stale && staleNotice(known)),
-      h(known.stale ? "div.stale" : "div", content(known, where))),
+      h(known.stale ? "div.stale" : "div", page)),
     footer(known)));
   paintPlots(redraw);
 }
@@ -144,12 +146,25 @@ addEventListener("click", ({ target }) => {
 });
 addEventListener("submit", (event) => {
   event.preventDefault();
-  const { value } = event.target.querySelector("input");
-  const { parameter } = event.target.dataset;
-  if (parameter) location.hash = addressWith({ [parameter]: value });
-  else setToken(value.trim());
+  const form = event.target;
+  if (form.dataset.opens) return offerToken(form.querySelector("input").value.trim(), form.dataset.opens);
+  // An untouched field shows its parameter with escapes.
+  const edited = [...form.querySelectorAll("input")].filter((one) => one.value !== one.defaultValue);
+  const given = Object.fromEntries(edited.map((one) => [one.name, one.value || null]));
+  location.hash = addressWith({ ...given, after: null });
 });
-addEventListener("hashchange", () => redraw());
+
+// Another page, or the next part of a list, starts at its top. The browser restores the position of
+// an entry in its history, and those have a state.
+const place = ({ page, subject, query }) => [page, subject, query.get("after")].join();
+let shownPlace = place(route());
+history.replaceState(true, "");
+addEventListener("hashchange", () => {
+  redraw();
+  if (!history.state && shownPlace !== place(route())) scrollTo(0, 0);
+  shownPlace = place(route());
+  history.replaceState(true, "");
+});
 addEventListener("resize", () => redraw());
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => redraw());
 watch(draw);

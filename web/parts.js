@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The parts that pages are made of. A state is always a word and a shape, never a colour alone.
-import { ask, isSilence, needsToken } from "./api.js";
+import { ask, isSilence, needsToken, offerError } from "./api.js";
 import { h } from "./dom.js";
 import { capital, clock, progress, span } from "./words.js";
 
@@ -23,6 +23,10 @@ export const host = (name, below) => h("div.host", h("b.text", name), h("div.sma
 export const NAMES = "owner_names=1";
 export const user = ({ uid, owner_name }) =>
   (uid == null ? null : h("span.name", { title: `uid ${uid}` }, owner_name ?? `uid ${uid}`));
+
+// The text of a problem or an event, with the name after the ID of its user or group.
+export const withOwner = (text, name) =>
+  (name ? text.replace(/(user|group) \d+/, (owner) => `${owner} (${name})`) : text);
 
 // A line breaks between words, not after the dashes of an option.
 export const command = (text) =>
@@ -58,7 +62,8 @@ export function task(one) {
 
 // `columns`: {heading: cell of an item}. A heading that begins with # is of figures.
 // On a narrow screen each row becomes a card, and each cell shows its heading.
-export function table(items, columns, empty) {
+// With `key`, a link keeps the focus when rows are added above it.
+export function table(items, columns, empty, key) {
   if (!items.length) return note(empty);
   const all = Object.entries(columns).map(([heading, cell]) => ({
     label: heading.replace("#", ""),
@@ -69,7 +74,8 @@ export function table(items, columns, empty) {
     all.map(({ label, kind, cell }) =>
       h(`td${kind}`, { "data-label": label }, h("div", cell(item) ?? "–")));
   const head = h("thead", h("tr", all.map(({ label, kind }) => h(`th${kind}`, label))));
-  return h("div.card.rows", h("table", head, h("tbody", items.map((item) => h("tr", row(item))))));
+  const rows = items.map((item) => h("tr", { "data-key": key?.(item) }, row(item)));
+  return h("div.card.rows", h("table", head, h("tbody", rows)));
 }
 
 // Links that choose what a page shows: [text, address] each.
@@ -82,16 +88,20 @@ export function answer({ value, error, at }, show) {
   if (value) return [show(value), isSilence(error) && h("p.old", `Last updated at ${clock(at)}.`)];
   if (!error) return h("p.note.asking", "Loading…");
   if (error.code === "no_leader") return note("Unavailable until a leader is elected.");
-  return note(capital(error.message), error.next && [": ", h("code", error.next)]);
+  return note(prose(capital(error.message)), error.next && [": ", h("code", error.next)]);
 }
 
 // The same for a route that only administrators may read. `line` shows it in a terminal.
 export function adminAnswer(question, line, show) {
   if (!needsToken(question.error)) return answer(question, show);
   return h("div.note", step("only administrators can see this", line),
-    isSecureContext && h("form.inline", tokenField("Or enter an administrator's token"),
-      h("button.primary", "Show")));
+    isSecureContext && h("form.inline", { "data-opens": question.path },
+      tokenField("Or enter an administrator's token"), h("button.primary", "Show"),
+      tokenRefusal(offerError(question.path))));
 }
+
+export const tokenRefusal = (error) =>
+  error && h("p", { role: "alert" }, state("refused", "bad"), " ", prose(capital(error.message)));
 
 export const tokenField = (label) => h("label", label,
   h("input", { type: "password", required: "", autocomplete: "off", pattern: "\\s*[!-~]+\\s*" }));
@@ -103,11 +113,18 @@ export function addressWith(changes) {
   return `#${page || "/now"}?${new URLSearchParams(all.filter(([, value]) => value != null))}`;
 }
 
+let lastVolume = "default";
+
+// The address of a page, for the volume that was shown last.
+export const pageAddress = (page, status) => (status?.volumes > 1 && lastVolume !== "default"
+  ? `#/${page}?${new URLSearchParams({ volume: lastVolume })}` : `#/${page}`);
+
 // The chosen volume as a parameter for the API, and links to the others.
 export function chooseVolume(status, { query }) {
   const name = query.get("volume") ?? "default";
+  lastVolume = name;
   const all = status.volumes > 1 ? ask("/volumes", 6000).value?.items : null;
-  const link = (one) => [one.name, addressWith({ volume: one.name, path: null })];
+  const link = (one) => [one.name, addressWith({ volume: one.name, path: null, after: null })];
   return {
     parameter: `volume=${encodeURIComponent(name)}`,
     links: all && choices("Volume", name, all.map(link)),
@@ -121,12 +138,18 @@ export const problemTone = (one) => (one.muted_until_at ? "plain" : toneOf(one.s
 export const step = (text, line) =>
   h("div.step", h("span", prose(capital(text))), line && command(line));
 
+// A question of its own, so that a name service that hangs cannot hold up the status.
+export function problemTitle({ code, about, title }) {
+  const named = code === "QUOTA_FULL" && ask(`/cluster/health?${NAMES}`, 10000).value?.problems;
+  return withOwner(title, named && named.find((one) => one.code === code && one.about === about)?.owner_name);
+}
+
 export function problem(one) {
   const namesFiles = one.code.startsWith("CHUNKS_") || one.code === "FILES_INCOMPLETE";
   const files = namesFiles ? one.subjects : [];
   return h(`article.card.problem.${problemTone(one)}`,
     h("header",
-      h("h2", one.title),
+      h("h2", problemTitle(one)),
       h("span.tags", state(one.muted_until_at ? "muted" : one.severity), h("code", one.code))),
     one.muted_until_at
       ? fields(["Muted", ["until ", time(one.muted_until_at)]])
