@@ -153,8 +153,12 @@ Result<v1::ControllerUnpublishVolumeResponse> ControllerService::unpublish(
     // A malformed ID was never attached, and the attacher keeps its finalizers until this succeeds.
     if (!check_id("volume_id", request.volume_id()).is_ok())
         return v1::ControllerUnpublishVolumeResponse();
-    LFS_ASSIGN(const Operation op, cluster_.begin(call));
-    LFS_TRY(detach_volume(op, request.volume_id(), request.node_id()));
+    const Result<Operation> op = cluster_.begin(call);
+    // A static volume is attached without the cluster. This request has no context that tells one.
+    if (!op && cluster_.has_no_key_for(request.volume_id()))
+        return v1::ControllerUnpublishVolumeResponse();
+    LFS_TRY(op);
+    LFS_TRY(detach_volume(*op, request.volume_id(), request.node_id()));
     return v1::ControllerUnpublishVolumeResponse();
 }
 
