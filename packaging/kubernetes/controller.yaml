@@ -94,7 +94,7 @@ spec:
       annotations: {kubectl.kubernetes.io/default-container: controller}
     spec:
       serviceAccountName: lumeofs-controller
-      priorityClassName: system-cluster-critical
+      priorityClassName: "system-cluster-critical"
       nodeSelector: {"kubernetes.io/os":"linux"}
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname

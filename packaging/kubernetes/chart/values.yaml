@@ -32,6 +32,8 @@ controller:
   replicas: 2
   # Recreate starts no pod while an old one is on a node that does not respond.
   strategy: RollingUpdate
+  # Empty: none. GKE admits the system-* classes only with a ResourceQuota for them.
+  priorityClassName: system-cluster-critical
   resources:
     requests: {cpu: 10m, memory: 64Mi}
   nodeSelector: {kubernetes.io/os: linux}
@@ -61,6 +63,8 @@ node:
     requests: {cpu: 100m, memory: 64Mi}
   # These apply to the guard's pod too.
   kubeletDir: /var/lib/kubelet
+  # It must rank above all applications, or these pods can be evicted under their mounts.
+  priorityClassName: system-node-critical
   # It lets the cluster recognise a reboot. Empty: the pods get none.
   machineIdFile: /etc/machine-id
   nodeSelector: {kubernetes.io/os: linux}

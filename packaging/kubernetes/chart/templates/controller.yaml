@@ -100,7 +100,9 @@ spec:
       annotations: {kubectl.kubernetes.io/default-container: controller}
     spec:
       serviceAccountName: lumeofs-controller
-      priorityClassName: system-cluster-critical
+      {{- with .Values.controller.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{ toJson . }}
       {{- end }}

@@ -35,7 +35,9 @@ spec:
       hostPID: true
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
-      priorityClassName: system-node-critical
+      {{- with $node.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
       terminationGracePeriodSeconds: 600
       {{- with $.Values.imagePullSecrets }}
       imagePullSecrets: {{ toJson . }}
