@@ -93,6 +93,11 @@ void status(Here& here, const ApiRequest&, const ApiDone& done) {
         first_bad.push_back({{"chunk", bad[i].chunk.to_string()}, {"block", bad[i].block}});
     const auto [read, written] = mbps_of(here);
     const store::StoreStats totals = store.stats();
+    uint64_t read_bytes = 0, written_bytes = 0;
+    for (size_t i = 0, count = disks_of(here).size(); i < count; ++i) {
+        read_bytes += store.reads(i).bytes;
+        written_bytes += store.writes(i).bytes;
+    }
     done(
         {200,
          process_json(here.name, here.loop, *here.transport, here.http)
@@ -106,6 +111,8 @@ void status(Here& here, const ApiRequest&, const ApiDone& done) {
                      {"first_bad_blocks", first_bad},
                      {"read_mbps", read},
                      {"write_mbps", written},
+                     {"read_bytes", read_bytes},
+                     {"written_bytes", written_bytes},
                      {"io_latency_ms", as_ms(store.disk_p99())},
                      {"stalling", Json::unless_empty(stalling)},
                      {"reads", totals.reads},

@@ -87,14 +87,16 @@ lumeo_cluster_test(volumes 40 tests/system/volumes/run --rate 6 --only operation
     SKIP keys chunkd_goes metad_is_lost restore)
 lumeo_cluster_test(bundle 10 tests/system/bundle/run)
 lumeo_cluster_test(web_long 160 LONG system tests/system/web/run)
-lumeo_cluster_test(web 45 tests/system/web/run --one-look it_stays_at_home)
+lumeo_cluster_test(web 45 tests/system/web/run --one-look the_keyboard_keeps_its_place
+    a_mistaken_path_gets_a_hint it_stays_at_home)
 lumeo_test(docs style NEEDS programs COMMAND tests/system/docs/run)
 lumeo_test(docs_site style COMMAND tests/system/docs/site Pages)
 lumeo_cluster_test(docs_search 5 tests/system/docs/site Search)
 lumeo_cluster_test(docs_tutorial 15 tests/system/docs/tutorial)
 
 if(TARGET lumeofs-csi)
-    lumeo_cluster_test(csi 25 tests/system/csi/run identity volumes bad_input snapshots)
+    lumeo_cluster_test(csi 25 tests/system/csi/run identity volumes bad_input snapshots
+        detach_without_a_key)
     lumeo_cluster_test(csi_long 900 LONG system tests/system/csi/run --long)
     lumeo_cluster_test(csi_node 35 tests/system/csi/node --count 2
         calls bad_input groups declined_groups access_modes changed_options replacement)
