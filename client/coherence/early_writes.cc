@@ -11,8 +11,11 @@ namespace lumeofs::client {
 
 void Flusher::begin_early_writes(const InodePtr& inode, wire::AllocateT* op) {
     Unwritten& changes = inode->unwritten;
+    // A close begins to return the lease before it asks for the flush.
+    const bool is_awaited =
+        changes.is_awaited() || (inode->lease.returning() && inode->opens.handles() > 0);
     if (!inode->held->is_inline || inode->held->grower || op->first != 0 || op->count != 1 ||
-        op->truncate_generation != 0 || !changes.is_awaited() || !meta_.roomy())
+        op->truncate_generation != 0 || !is_awaited || !meta_.roomy())
         return;
     const ChunkPtr spare = spares_.take(loop_.now(), meta_.session());
     op->spares = spares_.ask();

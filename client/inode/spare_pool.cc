@@ -8,14 +8,14 @@
 namespace lumeofs::client {
 namespace {
 
-// The leader keeps a spare for at least a second. Using a freed one costs only a second write.
-constexpr Nanos kSpareLife = 750 * kMillisecond;
+// The leader normally keeps a spare for a minute. Using a freed one costs only a second write.
+constexpr Nanos kSpareLife = 55 * kSecond;
 constexpr size_t kSparesLow = 2;
 
 }  // namespace
 
 ChunkPtr SparePool::take(Nanos now, uint64_t session) {
-    in_series_ = taken_at_ && now - *taken_at_ < kSpareLife / 2;
+    in_series_ = taken_at_ && now - *taken_at_ < kSpareLife;
     taken_at_ = now;
     while (!spares_.empty()) {
         Spare spare = std::move(spares_.front());

@@ -4,12 +4,16 @@
 #include <algorithm>
 #include <utility>
 
+#include "metad/namespace/files/spare_chunks.h"
+
 namespace lumeofs::metad {
 namespace {
 
 constexpr uint32_t kOrphansLookedAt = 4'000;
 constexpr uint32_t kOrphansPerCommand = 256;
 constexpr Nanos kOrphanGrace = kSecond;
+constexpr Nanos kSparesKept = kMinute;
+constexpr int kSpareHoldersKept = 2;  // a client asks for more before it has used the last spare
 
 // A mount or the library, as opposed to a gateway or tool.
 bool serves_applications(const SessionRow& row) {
@@ -18,6 +22,26 @@ bool serves_applications(const SessionRow& row) {
 
 size_t longest_change(const wire::ApplyFreeOrphansT& command) {
     return std::max({command.opened.size(), command.closed.size(), command.recharged.size()});
+}
+
+// The connected session that can still use spares of this orphan, or 0.
+// No drain or repair waits for them.
+SessionId user_of_spares(Clients& clients, InodeId ino) {
+    LeaderCore& leader = clients.leader;
+    const std::optional<GrowerRow> grower = leader.state.grower(ino);
+    const LiveSession* session = grower ? clients.sessions.active(grower->session) : nullptr;
+    const auto file = session && session->peer ? leader.state.inode(ino) : std::nullopt;
+    if (!file || !may_hold_spares(*file)) return {};
+    const auto is_away = [&](NodeId node) {
+        return leader.is_drained(node) || clients.chunkds.state_of(node) != wire::NodeState::online;
+    };
+    bool has_any = false;
+    for (uint32_t i = 0; i < kMaxSparesPerAllocate; ++i) {
+        const auto spare = leader.state.chunk_at(ino, kFirstSpareIndex + i);
+        if (spare && std::ranges::any_of(spare->members, is_away)) return {};
+        has_any |= spare.has_value();
+    }
+    return has_any ? grower->session : SessionId{};
 }
 
 }  // namespace
@@ -111,9 +135,16 @@ void OrphanKeeper::free_unused() {
         const auto known = unused_since_.find(ino);
         const Nanos since = known == unused_since_.end() ? now : known->second;
         unused.emplace(ino, since);
-        if (now - since >= kOrphanGrace && command.inodes.size() < kOrphansPerCommand)
-            command.inodes.push_back(ino.value);
     }
+    std::map<SessionId, int> spare_holders;
+    for (auto newest = unused.rbegin(); newest != unused.rend(); ++newest) {
+        const auto [ino, since] = *newest;
+        if (now - since < kOrphanGrace || command.inodes.size() == kOrphansPerCommand) continue;
+        const SessionId user =
+            now - since < kSparesKept ? user_of_spares(clients_, ino) : SessionId{};
+        if (!user || ++spare_holders[user] > kSpareHoldersKept) command.inodes.push_back(ino.value);
+    }
+    std::ranges::reverse(command.inodes);
     unused_since_.erase(unused_since_.upper_bound(after),
                         is_last ? unused_since_.end() : unused_since_.upper_bound(page.back()));
     unused_since_.merge(unused);

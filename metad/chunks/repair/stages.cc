@@ -5,6 +5,7 @@
 
 #include "common/base/inode_flags.h"
 #include "metad/chunks/configs/families.h"
+#include "metad/namespace/files/spare_chunks.h"
 
 namespace lumeofs::metad {
 
@@ -50,6 +51,9 @@ bool Stages::has_ample_space(const ChunkRow& row, StorageClass wanted) const {
 
 // Programs can set the mtime, but not the ctime.
 Stage Stages::of(const ChunkRow& row, uint32_t floor) const {
+    // A spare chunk keeps the policy of the file that it was ordered with.
+    const auto owner = row.reached.sequence == 0 ? leader_.state.inode(row.owner) : std::nullopt;
+    if (owner && may_hold_spares(*owner)) return {{}, row.wanted, row.storage_class};
     const std::optional<ChunkPolicy> own = policies_.of(row);
     std::vector<ChunkRow> family;
     if ((!own || own->policy.cold_replicas != 0 ||

@@ -8,6 +8,10 @@
 
 namespace lumeofs::metad {
 
+bool may_hold_spares(const wire::AttrT& file) {
+    return file.nlink == 0 && file.size == 0 && file.mode == S_IFREG;
+}
+
 InodeRow make_spare_holder(OpContext& ctx) {
     const Birth birth{ctx.t.state.next_inode(), S_IFREG, 0, 0, 0, 0};
     InodeRow holder = born_in(InodeRow(), birth, ctx.now_ns);

@@ -6,8 +6,8 @@
 //        unchanged, or it is deleted. A write to it counts only after it has entered the file.
 //
 // Until then it belongs to a nameless file that nobody has open, with that session as its grower.
-// The leader frees such a file after a second, like any orphan, so spares need no release and no
-// recovery. single-thread: the metad loop.
+// The leader frees such a file like any orphan, so spares need no release and no recovery. It waits
+// for up to a minute while the session can use them. single-thread: the metad loop.
 #pragma once
 
 #include <optional>
@@ -25,6 +25,8 @@ inline uint32_t spares_wanted(const wire::AllocateT& op) {
     return op.first == 0 && op.count == 1 ? std::min(op.spares, kMaxSparesPerAllocate) : 0;
 }
 
+// True for a holder of spares, and for an unlinked, empty file without permissions.
+bool may_hold_spares(const wire::AttrT& file);
 // An empty holder of spares. The caller adds chunks and updates it.
 InodeRow make_spare_holder(OpContext& ctx);
 // Takes the chunk from its holder and makes `file` its owner; the caller maps it at index 0.

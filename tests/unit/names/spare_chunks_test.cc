@@ -40,7 +40,11 @@ struct Series {
     }
     uint64_t last_offered() { return offered.at(files.back().value); }
     uint64_t last_chunk() { return cluster.chunks(files.back()).at(0).chunk; }
-    void verify() {
+    void disconnect() {
+        writer.cut_off();
+        cluster.network.reset_links(cluster.leader() + 1, writer.id);
+    }
+    void verify(bool stays_connected = false) {
         TestClient reader(cluster, 8);
         reader.start();
         for (size_t i = 0; i < files.size(); ++i) {
@@ -48,7 +52,8 @@ struct Series {
             REQUIRE_MESSAGE(bytes.is_ok(), bytes.status().to_string());
             CHECK((*bytes == pattern(i + 1, kSize)));
         }
-        cluster.run_for(10 * kSecond);
+        if (!stays_connected) disconnect();
+        cluster.run_for((stays_connected ? kMinute : 0) + 10 * kSecond);
         auto& state = cluster.leading().state();
         CHECK(state.chunks({}, 1'000).size() == files.size());
         CHECK(state.orphans({}, 10).empty());
@@ -90,12 +95,62 @@ TEST_CASE("spare chunks: in a new directory, a slow series takes two commits for
 }
 
 TEST_CASE("spare chunks: single files get none") {
-    Series series;
-    for (int i = 0; i < 4; ++i) {
+    Series series({.metads = 1, .clients = 0});
+    for (int i = 0; i < 2; ++i) {
         series.add();
         CHECK(series.cluster.leading().state().orphans({}, 10).empty());
-        series.cluster.run_for(kSecond / 2);
+        series.cluster.run_for(kMinute);
     }
+}
+
+TEST_CASE("spare chunks: a file now and then uses them") {
+    Series series({.metads = 1, .clients = 0});
+    series.add(2);
+    for (int i = 0; i < 4; ++i) {
+        series.cluster.run_for(20 * kSecond);
+        series.add();
+        CHECK(series.last_offered() == series.last_chunk());
+    }
+    series.verify(true);
+}
+
+TEST_CASE(
+    "spare chunks: they end early with a connection, a chunkd or a drain, and are not missed") {
+    Series series({.metads = 3, .chunkds = 4, .clients = 0});
+    Cluster& cluster = series.cluster;
+    series.add(2);
+    cluster.run_for(10 * kSecond);
+    const auto has_spares = [&] { return !cluster.leading().state().orphans({}, 10).empty(); };
+    REQUIRE(has_spares());
+    SUBCASE("a connection") { series.disconnect(); }
+    SUBCASE("a chunkd") {
+        auto& state = cluster.leading().state();
+        const NodeId node = state.chunk_at(state.orphans({}, 1).at(0), 1)->members.at(0);
+        cluster.kill_chunkd(node.value - Cluster::chunkd_id(0));
+        cluster.run_for(5 * kSecond);
+    }
+    SUBCASE("a drain") {
+        auto& state = cluster.leading().state();
+        const NodeId node = state.chunk_at(state.orphans({}, 1).at(0), 1)->members.at(0);
+        REQUIRE(cluster.admin({"POST", "/nodes/" + node.to_string() + "/decommission"}).is_ok());
+    }
+    cluster.run_for(5 * kSecond);
+    CHECK_FALSE(has_spares());
+    series.writer.join_again();
+    series.add();
+    CHECK(series.last_offered() != series.last_chunk());
+    series.verify();
+}
+
+TEST_CASE("spare chunks: a change of policy leaves them alone") {
+    Series series({.metads = 1, .chunkds = 4, .clients = 0});
+    Cluster& cluster = series.cluster;
+    series.add(2);
+    REQUIRE(cluster.admin({"PUT", "/policy", {{"path", "/"}, {"policy", "replica:4"}}}).is_ok());
+    cluster.run_for(30 * kSecond);
+    REQUIRE(cluster.chunks(series.files.back()).at(0).members.size() == 4);
+    auto& state = cluster.leading().state();
+    CHECK(state.chunk_at(state.orphans({}, 1).at(0), 1)->wanted == 3);
 }
 
 TEST_CASE("spare chunks: the data is written before the allocation is answered") {
