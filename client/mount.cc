@@ -122,7 +122,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       changes(meta_, known_names_, directories_, inodes_, flusher_, lost_locks, acks_, log_quotas_),
       locks(loop_, meta_, lost_locks, options_),
       pages(loop_, meta_, inodes_, leases_, flusher_, locks, quotas_, advance_),
-      attributes(meta_, known_names_, changes, inodes_, leases_, flusher_, atimes_),
+      attributes(meta_, known_names_, changes, inodes_, leases_, flusher_, atimes_, advance_),
       xattrs(meta_, known_names_, changes, inodes_, flusher_, attributes, metadata_budget_),
       names(meta_, known_names_, changes, inodes_, attributes, files, options_),
       reader(meta_, chunks_, leases_, options_),

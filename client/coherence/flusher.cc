@@ -397,6 +397,7 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
             held.layout = {};
         }
         if (answer.reply.attr) inode->learn(*answer.reply.attr);
+        follow_next_writes(*inode, answer.reply);
     } else {
         record_error(*inode, answer.status);
         // The inline bytes from before must not be lost with it.

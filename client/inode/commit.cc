@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/inode/commit.h"
 
+#include <utility>
+
 #include "client/rpc/convert.h"
 #include "common/base/inode_flags.h"
 #include "common/base/planted_bug.h"
@@ -9,9 +11,9 @@
 namespace lumeofs::client {
 namespace {
 
-Commit begin_commit(Inode& inode, uint64_t covered, bool release, Nanos now, bool cuts = false) {
+Commit begin_commit(Inode& inode, uint64_t covered, bool release, Nanos now, bool halts = false) {
     const Held& held = *inode.held;
-    inode.unwritten.commit_sent(cuts);
+    inode.unwritten.commit_sent(halts);
     if (release) inode.lease.last_commit_began();
     Commit commit;
     commit.covered = covered;
@@ -28,6 +30,18 @@ Commit begin_commit(Inode& inode, uint64_t covered, bool release, Nanos now, boo
         commit.said.attrs = std::make_unique<wire::SetAttrT>(to_wire(inode.ino, held.gathered));
     }
     return commit;
+}
+
+// For a commit that covers all changes and keeps the lease.
+wire::NextWrites take_next_writes(Inode& inode) {
+    Held& held = *inode.held;
+    const wire::NextWrites next = std::exchange(held.next_writes, wire::NextWrites::unstated);
+    if (!held.grower || held.tail_failed || inode.lease.partial() ||
+        inode.unwritten.allocation.under_way())
+        return wire::NextWrites::unstated;
+    // A time that a program has set would not show that the file has changed since (A5).
+    const bool advances_mtime = held.mtime_changed && !held.gathered.mtime;
+    return next == wire::NextWrites::none || advances_mtime ? next : wire::NextWrites::unstated;
 }
 
 template <typename T>
@@ -53,10 +67,14 @@ Commit begin_size_commit(Inode& inode, uint64_t covered, Nanos now) {
     // only the one that names the last makes anything visible.
     const size_t most = planted_bug("ns.commands_unbounded") ? SIZE_MAX : kMaxWrittenPerCommit;
     const bool partial = changes.chunks.size() > most;
-    const bool release = !partial && inode.lease.returning() && !inode.lease.is_exclusive() &&
-                         all && covered == inode.last_change();
+    const bool is_complete =
+        !partial && !inode.lease.is_exclusive() && all && covered == inode.last_change();
+    const bool release = is_complete && inode.lease.returning();
+    const wire::NextWrites next =
+        is_complete && !release ? take_next_writes(inode) : wire::NextWrites::unstated;
     const bool cuts = held.tail_failed && all && !partial;
-    Commit commit = begin_commit(inode, covered, release, now, cuts);
+    Commit commit =
+        begin_commit(inode, covered, release, now, cuts || next == wire::NextWrites::none);
     commit.partial = partial;
     wire::CommitWriteT& op = commit.said;
     // Never beyond what was written: bytes whose write failed would be asked for as growth to which
@@ -71,8 +89,10 @@ Commit begin_size_commit(Inode& inode, uint64_t covered, Nanos now) {
     op.data_pending |= partial;
     op.moved_out = held.moving.under_way && !partial;
     op.cut = cuts;
+    op.next_writes = next;
     // A9. After an announcement, overwrites may overtake any later commit (A5).
-    op.appends = !held.wrote_below_end && !held.announced && !op.partial_lease;
+    op.appends = !held.wrote_below_end && !held.has_announced() &&
+                 next != wire::NextWrites::overwrites && !op.partial_lease;
     changes.chunks.put(&op, most);
     return commit;
 }
@@ -95,6 +115,24 @@ Commit begin_inline_commit(Inode& inode, uint64_t covered, Nanos now, wire::Writ
     op.data_pending = commit.said.data_pending;
     op.attrs = std::move(commit.said.attrs);
     return commit;
+}
+
+void follow_next_writes(Inode& inode, const wire::MetaReplyT& reply) {
+    Held& held = *inode.held;
+    switch (reply.next_writes) {
+        case wire::NextWrites::unstated: break;
+        case wire::NextWrites::overwrites:
+            if (reply.attr) held.announced_ahead_at = reply.attr->version;
+            // A reader here may be a backup, and reads this version without a recall.
+            held.mtime_committed &= inode.opens.handles() == inode.opens.writers();
+            break;
+        case wire::NextWrites::none:
+            held.grower = held.announced = false;
+            held.announced_ahead_at = 0;
+            held.has_ended_writes = true;
+            inode.void_data();  // with the grants that reach beyond the size
+            break;
+    }
 }
 
 Commit begin_announcement(Inode& inode) {

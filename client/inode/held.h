@@ -94,13 +94,23 @@ struct Held {
     bool mtime_committed = false;
     bool announced = false;        // overwrites, under this lease
     bool wrote_below_end = false;  // also over bytes that were not committed yet
+    // The version whose commit has announced overwrites before there were any; 0: there is none.
+    // That counts only until the version changes.
+    uint64_t announced_ahead_at = 0;
+    // The guess that goes with the next complete commit, unless the file is written before it.
+    wire::NextWrites next_writes = wire::NextWrites::unstated;
+    bool has_ended_writes = false;  // by NextWrites::none, under this lease
     // The version at which the leader said MetaReply.unknown_writer; 0: it did not.
     uint64_t unknown_writer_at = 0;
     bool is_unknown_writer() const {
         return unknown_writer_at != 0 && unknown_writer_at == attr.version;
     }
-    bool may_overwrite() const { return announced && mtime_committed; }
-    bool ends_with_commit() const { return grower || announced; }
+    bool has_announced() const { return announced || announced_ahead_at != 0; }
+    bool may_overwrite() const {
+        return mtime_committed && has_announced() &&
+               (announced || announced_ahead_at == attr.version);
+    }
+    bool ends_with_commit() const { return grower || has_announced(); }
     SetAttrs requested;  // by this mount, while the answer is missing from `attr`
 
     // If the lease is lost, the leader discards what the chunks hold from this offset on.
@@ -114,6 +124,7 @@ struct Held {
         mtime = FileTime::of(now_ns);
         mtime_changed = true;
         gathered.mtime.reset();
+        next_writes = wire::NextWrites::unstated;
     }
     // The reply shows the layout from chunk 0 on, as far as it is there.
     void adopt_layout(const wire::MetaReplyT& reply);

@@ -166,7 +166,11 @@ void Inode::write(uint64_t offset, const Buffer& data, int64_t now_ns) {
         unwritten.touch();
     } else {
         unwritten.write(offset, data);
-        if (offset < held->tail_start()) unwritten.was_in_place();
+        if (offset < held->tail_start()) {
+            unwritten.was_in_place();
+            // An early announcement that has come true lasts as long as any other.
+            held->announced |= held->may_overwrite();
+        }
     }
     unwritten.changed_since_salvage();
     held->cache.drop(offset, data.size());

@@ -183,7 +183,7 @@ private:
     enum class Request : uint8_t {
         none,
         commit,
-        cut,  // a commit that cuts the file: nothing may be written before its answer
+        cut,  // a commit that cuts the file or ends its writes: no piece is sent before its answer
     };
 
     void trim_tail(uint64_t start);  // forgets the bytes before this offset

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/coherence/lease_return.h"
+#include "client/inode/commit.h"
 #include "client/journal/journal.h"
 #include "client/journal/journaled_file.h"
 #include "client/mount.h"
@@ -195,6 +196,7 @@ MetaDone Replay::learning_outcome(const wire::MutationOpUnion& op, uint64_t cove
         const InodePtr& inode = file->second;
         if (!inode->live_held()) return;
         learn_outcome(*inode, op, covered, attr);
+        follow_next_writes(*inode, answer.reply);
         if (!inode->dirty() && returns_lease(op)) {
             if (inode->has_exclusive_pages())
                 inode->pages.served_unleased(inode->held->attr.data_version);

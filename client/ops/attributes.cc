@@ -183,6 +183,13 @@ void Attributes::setattr(const Caller& caller,
         inodes_.losses().buffered(caller, *inodes_.handle(inode->last_writer), LossKind::appends);
         return done(inode->shown());
     }
+    // A program that sets the attributes of a file that it has just written may use it again.
+    if (inode->opens.lingers_until() && inode->lease.writes()) {
+        done = keep_open(inode, [this, inode, done = std::move(done)](const Result<Attr>& attr) {
+            if (!inode->opens.lingers_until()) advance_(inode);  // it lingers anew
+            done(attr);
+        });
+    }
     if (inode->opens.may_be_closed()) flusher_.skip_empty_commit(inode);
     // The leader checks a change of owner against the committed size.
     if (!must_follow_data(*inode, attrs) &&

@@ -26,14 +26,16 @@ public:
                Inodes& inodes,
                Leases& leases,
                Flusher& flusher,
-               Atimes& atimes)
+               Atimes& atimes,
+               const Advance& advance)
         : meta_(meta),
           names_(names),
           changes_(changes),
           inodes_(inodes),
           leases_(leases),
           flusher_(flusher),
-          atimes_(atimes) {}
+          atimes_(atimes),
+          advance_(advance) {}
 
     void getattr(const Caller& caller, InodeId ino, Done<Attr> done);
     void setattr(const Caller& caller, InodeId ino, const SetAttrs& attrs, Done<Attr> done);
@@ -91,6 +93,7 @@ private:
     Leases& leases_;
     Flusher& flusher_;
     Atimes& atimes_;
+    const Advance& advance_;
 };
 
 }  // namespace lumeofs::client

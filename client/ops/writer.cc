@@ -282,6 +282,11 @@ void Writer::close(const Caller& caller, const HandlePtr& file, StatusDone done)
     // that is opened for each line will need the lease again.
     if (last && !inode->has_exclusive_pages() && !inode->opens.is_reopened_log())
         leases_.return_lease(inode);
+    // A lease that stays would need a second commit, for which the next call on the file may wait.
+    // Only once, because a program that forks closes copies of its descriptor, and writes on.
+    if (inode->opens.is_new() && inode->opens.writers() == 1 && inode->held &&
+        !inode->held->has_ended_writes)
+        inode->held->next_writes = wire::NextWrites::none;
     flusher_.flush(inode, [this, file, done = std::move(done)](const Status& status) {
         acks_.after_log([=, this] { done(status.is_ok() ? losses_.check_handle(*file) : status); });
     });
@@ -297,6 +302,10 @@ void Writer::fsync(const Caller& caller, const HandlePtr& file, bool datasync, S
     if (file->inode->is_lost()) return tell(ok_status());
     if (!planted_bug("client.synced_file_is_output")) file->inode->unwritten.output_ended();
     meta_.recorder().file_changed(file->inode);
+    // A database syncs the body of a new journal, and then updates its header.
+    if (Held* held = file->inode->held.get();
+        held && held->attr.size == 0 && file->inode->opens.is_new() && file->may_map())
+        held->next_writes = wire::NextWrites::overwrites;
     flusher_.flush(file->inode, datasync, std::move(tell));
 }
 

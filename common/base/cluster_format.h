@@ -61,6 +61,7 @@ enum class Feature : uint32_t {
     incomplete_outputs = 5,  // the mark of a file that has lost data can close it to readers
     marked_copies = 5,       // a copy of a file that has lost data is marked too
     merged_attributes = 5,   // the change log merges repeated changes of a hard link
+    next_writes = 5,         // a commit can announce overwrites, or end the writes under a lease
     uncommitted_writes = 5,  // a write lease that ends without a commit counts as a change
     whole_rollbacks = 5,     // a rollback creates a name together with its contents
 };

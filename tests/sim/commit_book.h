@@ -5,7 +5,7 @@
 //               every crash. Of competing O_EXCL, mkdir, link, rename and unlink calls one wins.
 //   Publisher   A closed file reads whole. Only a new file in a private directory may instead fail
 //               to open or be absent, and not once a later removal by its mount is committed.
-//   Overwriter  Equal version means equal bytes, on all mounts.
+//   Overwriter  Equal version means equal bytes, on all mounts. No overwrite is unannounced.
 //
 // single-thread: the simulation.
 #pragma once

@@ -62,15 +62,27 @@ void count_change(Tables& t, const wire::CommitWriteT& op, InodeRow& row) {
     if (op.appends && !row.is_inline && t.format().has(Feature::append_counts)) ++row.appends;
 }
 
+wire::NextWrites next_writes(Tables& t, const wire::CommitWriteT& op, const InodeRow& row) {
+    const bool is_known =
+        op.next_writes == wire::NextWrites::overwrites || op.next_writes == wire::NextWrites::none;
+    const bool applies =
+        t.format().has(Feature::next_writes) && !op.release && !op.partial_lease && !row.is_inline;
+    return is_known && applies ? op.next_writes : wire::NextWrites::unstated;
+}
+
 // A commit that states no size announces overwrites. A writer that has taken its lease again goes
 // on without a second announcement, but none of its commits says that it only appends (A9).
 void track_overwrites(OpContext& ctx, const wire::CommitWriteT& op, InodeRow& row) {
+    const wire::NextWrites next = next_writes(ctx.t, op, row);
+    const bool announces_ahead = next == wire::NextWrites::overwrites;
+    if (announces_ahead) row.flags |= InodeFlags::kOverwriting;
     if (op.size == 0 && row.size > 0 && !row.is_inline && ctx.t.format().has(Feature::data_pending))
         row.flags |= InodeFlags::kOverwriting;
-    if (op.release) {
+    if (op.release || next == wire::NextWrites::none) {
         row.flags &= ~InodeFlags::kOverwriting;
         remove_overwriter(ctx.t, row.ino, ctx.session);
-    } else if (row.has(InodeFlags::kOverwriting) && !op.appends && !row.is_inline) {
+    } else if (row.has(InodeFlags::kOverwriting) && (!op.appends || announces_ahead) &&
+               !row.is_inline) {
         add_overwriter(ctx.t, row.ino, ctx.session);
     }
 }
@@ -113,7 +125,8 @@ static Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
         cut_data(ctx, row, row.size);
         ++row.truncate_generation;
     }
-    if (mine != nullptr && op.release) {
+    const wire::NextWrites next = next_writes(ctx.t, op, row);
+    if (mine != nullptr && (op.release || next == wire::NextWrites::none)) {
         // Giving the lease back in the middle of a move-out leaves chunks that nobody may see.
         if (row.is_inline && mine->moving_out) {
             cut_tail(ctx, row);
@@ -140,7 +153,9 @@ static Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
     set_gathered(ctx, op.attrs.get(), row);
     touch_since(row, op.ctime_ns, ctx.now_ns);
     ctx.t.inodes.update(row);
-    return reply_attr(row);
+    Reply reply = reply_attr(row);
+    reply.next_writes = next;
+    return reply;
 }
 
 const MutationRules kCommitWrite = {

@@ -74,7 +74,7 @@ TEST_CASE("requests per operation (hops)") {
           }) == 2);  // Allocate, CommitWrite
     CHECK(chunk_count() - chunks_before <= 3);
     CHECK(cost([&] { REQUIRE(client.write(file->handle, 100, pattern(3, 10)).is_ok()); }) ==
-          1);  // announces the overwrite
+          0);  // the first commit has announced the overwrite
     CHECK(cost([&] { REQUIRE(client.write(file->handle, 200, pattern(3, 10)).is_ok()); }) == 0);
     CHECK(cost([&] { CHECK(client.close(file->handle).is_ok()); }) ==
           1);  // CommitWrite with release

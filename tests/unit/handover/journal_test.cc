@@ -135,6 +135,26 @@ void update_database(Crashing& t) {
     note_locks();
 }
 
+// The reader makes the writer keep its lease after a close, as the kernel's pages do.
+void rewrite_new_files(Crashing& t) {
+    for (const bool writes_on : {false, true}) {
+        const OpenFile file = t.create(kRootInode, writes_on ? "a" : "b", Crashing::kUpdate);
+        t.write(file, 0, 9'000);
+        t.fsync(file, true);
+        t.write(file, 0, 12);
+        t.fsync(file, true);
+        const OpenFile reader = t.open(file.ino, 0);
+        t.run("close", file.ino, [=](Vfs& vfs, const Caller& as, StatusDone done) {
+            vfs.close_descriptor(as, file.handle, 1, std::move(done));
+        });
+        if (writes_on) t.write(file, 8'000, 2'000);
+        t.close(file);
+        t.read(reader);
+        t.close(reader);
+        t.preserve(file.ino, 0640, 5 * kSecond);
+    }
+}
+
 void resize_files(Crashing& t) {
     const OpenFile file = t.create(kRootInode, "file", Crashing::kUpdate);
     t.write(file, 0, 90'000);
@@ -270,6 +290,9 @@ TEST_CASE("a crash at any record is invisible: names change") { crash_everywhere
 TEST_CASE("a crash at any record is invisible: appends") { crash_everywhere(append_lines); }
 TEST_CASE("a crash at any record is invisible: overwrites under locks") {
     crash_everywhere(update_database);
+}
+TEST_CASE("a crash at any record is invisible: commits say which writes follow") {
+    crash_everywhere(rewrite_new_files);
 }
 TEST_CASE("a crash at any record is invisible: sizes, holes and copies") {
     crash_everywhere(resize_files);

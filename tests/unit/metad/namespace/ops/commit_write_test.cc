@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Growth, its tails [7], late commits [17], move-outs [34].
+#include "common/base/inode_flags.h"
 #include "common/wire/write_name.h"
+#include "metad/namespace/records/cluster.h"
 #include "tests/unit/metad/namespace/fixture.h"
 
 namespace lumeofs::metad {
@@ -45,6 +47,31 @@ TEST_CASE("commit: only the grower may grow, and only after it has asked") {
     CHECK(!fs.sm->grower(InodeId{fs.f}));
     CHECK(fs.commit(fs.f, 300).errc == 0);  // times only
     CHECK(fs.sm->grant_for(InodeId{fs.f}, 0, SessionId{fs.one}, true)->write_limit == 300);
+}
+
+TEST_CASE("commit: from format 5 on, it can announce overwrites, or end the writes (A11)") {
+    for (const uint32_t format : {4U, 5U}) {
+        CAPTURE(format);
+        Cluster fs;
+        fs.command(record::Format{format}.save());
+        const uint64_t f = fs.big_file(kRoot, "f", 100);
+        REQUIRE(fs.allocate(f, 0, 1).errc == 0);
+        wire::CommitWriteT op;
+        op.ino = f;
+        op.size = 200;
+        op.truncate_generation = fs.attr(f).truncate_generation;
+        for (const auto next : {wire::NextWrites::overwrites, wire::NextWrites::none}) {
+            op.next_writes = next;
+            const wire::MetaReplyT reply = fs.mutate(op);
+            REQUIRE(reply.errc == 0);
+            const wire::NextWrites expected = format == 5 ? next : wire::NextWrites::unstated;
+            CHECK(reply.next_writes == expected);
+            CHECK((reply.attr->flags == InodeFlags::kOverwriting) ==
+                  (expected == wire::NextWrites::overwrites));
+            CHECK(fs.sm->grower(InodeId{f}).has_value() == (expected != wire::NextWrites::none));
+        }
+        CHECK((fs.commit(f, 300).errc == 0) == (format == 4));
+    }
 }
 
 TEST_CASE("commit: the ctime is the one that its client has shown, within what can be") {
