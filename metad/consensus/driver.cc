@@ -177,13 +177,14 @@ void RaftDriver::take_turn(Neighbours::Part part) {
 // Proposals gather while the leader syncs, and then share one message and one sync.
 // They also wait for the outcome of a leadership transfer, during which the core refuses them.
 bool RaftDriver::may_propose() const {
-    return proposals_.due() &&
+    return proposals_.due(env_.loop.now()) &&
            !(raft_.leads() && (raft_.is_syncing() || raft_.status().transfer_target));
 }
 
 void RaftDriver::ask_core() {
     if (may_propose()) {
-        proposals_.append([this](const raft::Proposed& batch) { return raft_.step(batch); });
+        proposals_.append(env_.loop.now(),
+                          [this](const raft::Proposed& batch) { return raft_.step(batch); });
     }
     if (reads_.due()) raft_.step(reads_.ask());
 }

@@ -2,9 +2,10 @@
 // The commands and the reads that wait, from the question to the answer.
 //
 // A command waits for the next batch of the log, then for its entry to be applied. Commands that
-// arrive before a batch is committed form the next one; many of them start at once. A batch costs a
-// sync and a message at every member, whatever its size. Reads that arrive together ask the core
-// under one number, and then wait for the index that it names.
+// arrive before a batch is committed form the next one. They start at once if they are many, or if
+// that batch is slow, as between distant hosts. A batch costs a sync and a message at every member,
+// whatever its size. Reads that arrive together ask the core under one number, and then wait for
+// the index that it names.
 //
 // A waiter is answered exactly once. One whose index was filled by an entry of another term, or
 // whose node lost the leadership, gets not_leader: its entry may or may not be applied later.
@@ -32,6 +33,8 @@ using ReadDone = std::function<void(Status)>;
 
 class Proposals {
 public:
+    static constexpr Nanos kSlowBatch = 5 * kMillisecond;
+
     Proposals(size_t count_max, uint64_t bytes_max)
         : count_max_(count_max), bytes_max_(bytes_max) {}
 
@@ -44,16 +47,17 @@ public:
         next_.payloads.push_back(std::make_shared<const Bytes>(std::move(command)));
         next_done_.push_back(std::move(done));
     }
-    bool due() const {
+    bool due(Nanos now) const {
         constexpr size_t kWorthABatch = 64;
         if (next_done_.empty()) return false;
         const bool all_committed = appended_.empty() || appended_.rbegin()->first <= committed_;
-        return all_committed || next_done_.size() >= kWorthABatch ||
-               next_bytes_ >= kMaxBytesPerAppend / 2;
+        return all_committed || now - appended_at_ >= kSlowBatch ||
+               next_done_.size() >= kWorthABatch || next_bytes_ >= kMaxBytesPerAppend / 2;
     }
     // All that wait become one batch of the log; `step` gives it to the core.
     template <typename Step>
-    void append(const Step& step) {
+    void append(Nanos now, const Step& step) {
+        appended_at_ = now;
         std::vector<ProposeDone> batch = std::exchange(next_done_, {});
         next_bytes_ = 0;
         const raft::ProposalOutcome outcome = *step(std::exchange(next_, {}));
@@ -102,6 +106,7 @@ private:
     std::vector<ProposeDone> next_done_;
     uint64_t next_bytes_ = 0;
     std::map<LogIndex, Waiter> appended_;
+    Nanos appended_at_ = 0;  // the last batch
     LogIndex committed_;
 };
 

@@ -62,7 +62,7 @@ struct DistantHost {
         if (flags == kWriteOnly) REQUIRE(host.write(file.handle, 0, bytes).is_ok());
         return file;
     }
-    // Of the quickest of nine runs, because commits in the background delay some.
+    // Of the median run, because the first ones open connections.
     Nanos round_trips(const std::function<void(const std::string&)>& run) {
         std::vector<Nanos> times;
         for (int i = 0; i < 9; ++i) {
@@ -70,7 +70,8 @@ struct DistantHost {
             run(std::to_string(i));
             times.push_back(cluster.now() - began);
         }
-        return std::ranges::min(times) / kRoundTrip;
+        std::ranges::sort(times);
+        return times[times.size() / 2] / kRoundTrip;
     }
     bool is_overwriting(InodeId ino) {
         return (cluster.committed(ino).flags & InodeFlags::kOverwriting) != 0;
@@ -135,8 +136,7 @@ TEST_CASE_FIXTURE(DistantHost, "round trips: a transaction of SQLite") {
         REQUIRE(host.close(journal.handle).is_ok());
         REQUIRE(host.unlink(kRootInode, "journal").is_ok());
     });
-    // Seven or eight waits, and one round trip behind the commits that free the last journal.
-    CHECK(trips <= (has_old_leader ? 17 : 15));
+    CHECK(trips == (has_old_leader ? 16 : 14));
     cluster.run_for(kSecond);
     CHECK(commits == 9 * (has_old_leader ? 4U : 2U));
 }

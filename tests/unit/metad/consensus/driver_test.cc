@@ -265,7 +265,7 @@ TEST_CASE(
     for (int i = 0; i < 3; ++i) CHECK(propose_together(cluster, leader, 1) == 1);
 }
 
-TEST_CASE("what is proposed while a batch is on its way is one batch after it, unless it is much") {
+TEST_CASE("what is proposed while a batch is on its way is one batch, unless it is much or late") {
     FakeCluster cluster(3);
     cluster.start_all();
     const uint64_t leader = cluster.wait_for_leader();
@@ -285,9 +285,12 @@ TEST_CASE("what is proposed while a batch is on its way is one batch after it, u
     CHECK(driver.log().sync_count() - before == 1);
     for (int i = 0; i < 60; ++i) propose();
     CHECK(driver.log().sync_count() - before == 2);
+    cluster.loop.run_for(Proposals::kSlowBatch);
+    for (int i = 0; i < 10; ++i) propose();
+    CHECK(driver.log().sync_count() - before == 3);
     CHECK(answered == 0);
     cluster.loop.run_for(10 * kSecond);  // the leadership ends, and nobody is left waiting
-    CHECK(answered == 70);
+    CHECK(answered == 80);
 }
 
 TEST_CASE("the log is cut when the checkpoint is done, and below what it has [12]") {

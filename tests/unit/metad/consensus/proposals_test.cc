@@ -20,23 +20,23 @@ TEST_CASE("commands that arrive while a batch is on its way are the next one") {
     };
     size_t batch = 0;
     const auto append = [&] {
-        proposals.append([&](const raft::Proposed& event) {
+        proposals.append(0, [&](const raft::Proposed& event) {
             batch = event.payloads.size();
             return std::optional(raft::ProposalOutcome{Errc::ok, LogIndex{5}, batch, Term{2}});
         });
     };
     propose('a');
     propose('b');
-    REQUIRE(proposals.due());
+    REQUIRE(proposals.due(0));
     append();
     CHECK(batch == 2);
     propose('c');
-    CHECK_FALSE(proposals.due());
+    CHECK_FALSE(proposals.due(0));
     CHECK_FALSE(proposals.has_room_for(Bytes(1)));
     proposals.applied(LogIndex{6}, Term{3}, {});  // another leader's entry
     proposals.applied(LogIndex{5}, Term{2}, {});
     CHECK(answers == "-a");
-    CHECK(proposals.due());
+    CHECK(proposals.due(0));
     proposals.fail_all(Status(Errc::not_leader));
     CHECK(answers == "-a-");
 }
@@ -49,9 +49,9 @@ TEST_CASE("the next batch is due when the last one is committed, before it is ap
     proposals.appended(LogIndex{6}, Term{2}, count);
     proposals.add(Bytes(1), count);
     proposals.committed(LogIndex{5});
-    CHECK_FALSE(proposals.due());
+    CHECK_FALSE(proposals.due(0));
     proposals.committed(LogIndex{6});
-    CHECK(proposals.due());
+    CHECK(proposals.due(0));
     CHECK(answers == 0);
 }
 
