@@ -11,6 +11,7 @@
 #include <sched.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -57,7 +58,8 @@ Order read_order(int argc, char** argv) {
 // -1: it cannot be had.
 int copy_of_mount(const Order& order) {
     if (!order.mount_namespace.empty()) return -1;
-    return open_tree(AT_FDCWD, order.directory.c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+    const unsigned flags = OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC;
+    return static_cast<int>(syscall(SYS_open_tree, AT_FDCWD, order.directory.c_str(), flags));
 }
 
 // In a child. "": the mount's namespace cannot be entered.

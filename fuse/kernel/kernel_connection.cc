@@ -4,7 +4,9 @@
 #include <fcntl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
+#include <unistd.h>
 
 #include <set>
 #include <string>
@@ -44,12 +46,12 @@ std::string for_libfuse(const MountOptions& options) {
     return text;
 }
 
-// Root mounts the control file system where nobody sees it.
+// Root mounts the control file system where nobody sees it. glibc 2.34 lacks these calls.
 OwnedFd open_connections() {
-    const OwnedFd kind(fsopen("fusectl", FSOPEN_CLOEXEC));
+    const OwnedFd kind(static_cast<int>(syscall(SYS_fsopen, "fusectl", FSOPEN_CLOEXEC)));
     if (!kind) return OwnedFd(open("/sys/fs/fuse/connections", O_PATH | O_CLOEXEC));
-    fsconfig(kind.get(), FSCONFIG_CMD_CREATE, nullptr, nullptr, 0);
-    return OwnedFd(fsmount(kind.get(), FSMOUNT_CLOEXEC, 0));
+    syscall(SYS_fsconfig, kind.get(), FSCONFIG_CMD_CREATE, nullptr, nullptr, 0);
+    return OwnedFd(static_cast<int>(syscall(SYS_fsmount, kind.get(), FSMOUNT_CLOEXEC, 0)));
 }
 
 OwnedFd open_abort_file(dev_t number) {

@@ -45,7 +45,8 @@ int open_path(int from, const std::string& path, uint64_t resolve, uint64_t flag
 int copy_mount(const std::string& mount_point) {
     const OwnedFd root(open_path(AT_FDCWD, mount_point, 0));
     if (!root) return -1;
-    return open_tree(root.get(), "", AT_EMPTY_PATH | OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+    const unsigned flags = AT_EMPTY_PATH | OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC;
+    return static_cast<int>(syscall(SYS_open_tree, root.get(), "", flags));
 }
 
 int open_root(const std::string& mount_point) {
