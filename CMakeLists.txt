@@ -4,7 +4,8 @@
 #   -DLUMEO_QUICK=ON                   code off the data path is barely optimised (never for packages)
 #   -DLUMEO_SANITIZE=address|thread    ASan+UBSan or TSan
 #   -DLUMEO_FUZZ=ON                    with clang: the programs of tests/fuzz (scripts/dev fuzz)
-#   -DLUMEO_PROFILE=generate|use       the simulation for long campaigns (scripts/dev seeds)
+#   -DLUMEO_PROFILE=generate|use       profile-guided, with g++ (packaging/profile-daemons, scripts/dev seeds)
+#   -DLUMEO_HARDEN=OFF                 faster code without hardening, only for the simulation (scripts/dev seeds)
 #   -DLUMEO_PLANTED_BUGS=ON            builds the planted bugs of tests/sim (never for production)
 cmake_minimum_required(VERSION 3.25)
 project(lumeofs VERSION 0.4.0 LANGUAGES C CXX)
@@ -59,24 +60,29 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     add_compile_options(-Wno-maybe-uninitialized)
 endif()
 if(LUMEO_PROFILE STREQUAL "generate")
-    add_compile_options(-fno-pie -fprofile-generate)
-    add_link_options(-no-pie -fprofile-generate)
+    add_compile_options(-fprofile-generate)
+    add_link_options(-fprofile-generate)
 elseif(LUMEO_PROFILE STREQUAL "use")
-    # A function that has changed since the profile was taken is compiled without it.
-    add_compile_options(-fno-pie -fprofile-use -w)
-    add_link_options(-no-pie)
-else()
+    # Code that the training did not run, such as a repair, is optimised as usual and not for size.
+    # Threads that still run at the exit leave counts that need correction.
+    add_compile_options(-fprofile-use -fprofile-partial-training -fprofile-correction -Wno-missing-profile)
+endif()
+option(LUMEO_HARDEN "Off: no stack protector, fortified calls or position-independent code" ON)
+if(LUMEO_HARDEN)
     add_compile_options(-fno-omit-frame-pointer -fstack-protector-strong)
     # The rooms go into liblumeofs too, and a precompiled header fits one kind of code only. With
     # hidden names that nobody may replace, a program is linked to the same code as with -fPIE.
     add_compile_options(-fPIC -fvisibility=hidden -fno-semantic-interposition)
-    add_link_options(-pie)
+    add_link_options(-pie LINKER:-z,relro,-z,now)
+else()
+    add_compile_options(-fno-pie)
+    add_link_options(-no-pie)
 endif()
 # The code for unwinding would take a tenth of the compiler's time. Three libraries need it, and get it:
 # CLI11, spdlog, doctest.
 add_compile_options(-fno-exceptions)
 add_compile_definitions(_FILE_OFFSET_BITS=64)
-if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT LUMEO_SANITIZE AND NOT LUMEO_PROFILE)
+if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT LUMEO_SANITIZE AND LUMEO_HARDEN)
     # Distributions may already ask for a higher level, in their flags or in the compiler.
     include(CheckCXXSourceCompiles)
     set(CMAKE_REQUIRED_FLAGS -O2)

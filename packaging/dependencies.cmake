@@ -57,7 +57,7 @@ find_program(FLATC flatc)
 lumeo_require(flatc flatbuffers-compiler FLATC)
 find_file(DYGRAPHS dygraph.min.js PATHS /usr/share/javascript/dygraphs)
 lumeo_require("dygraph.min.js, or its path in -DDYGRAPHS" libjs-dygraphs DYGRAPHS)
-if(LUMEO_PROFILE)
+if(NOT LUMEO_HARDEN)
     # Calls into a static library are direct.
     set(CMAKE_FIND_LIBRARY_SUFFIXES .a)
     find_library(TCMALLOC_LIBRARY tcmalloc_minimal)

@@ -9,7 +9,7 @@ permissions:
 jobs:
   release:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 300
     environment: release
     container:
       image: buildpack-deps:bookworm-scm  # Debian 12 with git
