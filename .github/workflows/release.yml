@@ -19,6 +19,12 @@ jobs:
         with:
           persist-credentials: false
       - run: .ci/prepare --release
+      # Four libraries come from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+          generate-run-shell: false
+          micromamba-binary-path: /usr/local/bin/micromamba
       - run: >-
           env -u SIGNING_KEY scripts/dev release --key <(printenv SIGNING_KEY)
           --version "$GITHUB_REF_NAME" --url "$URL" --earlier "$URL" --registry "$REGISTRY"
