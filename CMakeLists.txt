@@ -27,10 +27,13 @@ option(LUMEO_ROOMS_AT_ONCE "Compile the files of a room together" ON)
 set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
 
 find_program(CCACHE ccache)
-if(CCACHE AND NOT LUMEO_PROFILE)
+if(CCACHE)
     # Without these words it leaves what uses precompiled headers alone.
-    set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR}
+    set(LUMEO_CCACHE env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR}
         CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime ${CCACHE})
+    if(NOT LUMEO_PROFILE)
+        set(CMAKE_CXX_COMPILER_LAUNCHER ${LUMEO_CCACHE})
+    endif()
 endif()
 # No object contains the path of its clone, so all clones share the cache.
 add_compile_options(-ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
@@ -60,13 +63,16 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     add_compile_options(-Wno-maybe-uninitialized)
 endif()
 if(LUMEO_PROFILE STREQUAL "generate")
-    add_compile_options(-fprofile-generate)
+    set(profile_options -fprofile-generate)
     add_link_options(-fprofile-generate)
 elseif(LUMEO_PROFILE STREQUAL "use")
     # Code that the training did not run, such as a repair, is optimised as usual and not for size.
-    # Threads that still run at the exit leave counts that need correction.
-    add_compile_options(-fprofile-use -fprofile-partial-training -fprofile-correction -Wno-missing-profile)
+    # Threads share the counters, which therefore need correction.
+    set(profile_options -fprofile-use -fprofile-partial-training -fprofile-correction -Wno-missing-profile)
 endif()
+foreach(option ${profile_options})
+    add_compile_options($<$<NOT:$<BOOL:$<TARGET_PROPERTY:LUMEO_UNPROFILED>>>:${option}>)
+endforeach()
 option(LUMEO_HARDEN "Off: no stack protector, fortified calls or position-independent code" ON)
 if(LUMEO_HARDEN)
     add_compile_options(-fno-omit-frame-pointer -fstack-protector-strong)
@@ -119,9 +125,10 @@ include_directories(${CMAKE_SOURCE_DIR})
 function(lumeo_speaks_messages)
     foreach(target ${ARGN})
         get_target_property(seldom ${target} LUMEO_SELDOM_RUNS)
+        get_target_property(unprofiled ${target} LUMEO_UNPROFILED)
         if(seldom AND TARGET lumeo_precompiled_seldom)
             target_precompile_headers(${target} REUSE_FROM lumeo_precompiled_seldom)
-        else()
+        elseif(NOT unprofiled)
             target_precompile_headers(${target} REUSE_FROM lumeo_precompiled)
         endif()
     endforeach()
@@ -153,10 +160,17 @@ endfunction()
 # lumeo_off_data_path(TARGET…): no read, write or name operation runs their code. Only LUMEO_QUICK
 # treats them as above; otherwise installed code has the optimisation level of the build type.
 # Do not name a daemon's main file: it is linked first, so all rooms would use its templates.
+# The daemons' profile leaves them out, which spares two fifths of each compilation.
 function(lumeo_off_data_path)
     if(LUMEO_QUICK)
         lumeo_seldom_runs(${ARGN})
     endif()
+    foreach(target ${ARGN})
+        if(LUMEO_PROFILE AND LUMEO_HARDEN AND TARGET ${target})
+            set_target_properties(${target} PROPERTIES LUMEO_UNPROFILED ON
+                INTERFACE_LINK_LIBRARIES_DIRECT "" CXX_COMPILER_LAUNCHER "${LUMEO_CCACHE}")
+        endif()
+    endforeach()
 endfunction()
 
 # lumeo_room(NAME DIR [UNITS n] [LAYERS folder...] [LINKS lib...]): the static library lumeo_NAME from the *.cc
