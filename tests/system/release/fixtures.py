@@ -3,14 +3,16 @@
 import html
 import os
 import re
+import signal
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 TOP = os.path.realpath(os.path.dirname(__file__) + "/../../..")
 BUILD = os.path.realpath(os.environ.get("BUILD", TOP + "/build"))
 sys.path.insert(0, TOP + "/tests/system/firsthour")
-from hosts import SYSTEMD, sh, until  # noqa: E402
+from hosts import SYSTEMD, Site, sh, until  # noqa: E402
 
 PORT = 8000
 URL = f"http://127.0.0.1:{PORT}"
@@ -72,8 +74,19 @@ def make_base(suite, packages):
 
 
 def fresh_host(site, bases, suite, init=SYSTEMD):
+    return serve_site(site.host(init, BASE=f"{bases}/base-{suite}"))
+
+
+def publish(work, release):
+    sh(f"ln -sfn {work}/{release} www")
+
+
+def token_in(output):
+    return re.search(r"^ *(lfs1\.\S+)$", output, re.M)[1]
+
+
+def serve_site(host):
     """The host finds the directory `www` at URL, on its own loopback."""
-    host = site.host(init, BASE=f"{bases}/base-{suite}")
     inside = ["nsenter", f"--net=/run/netns/{host.name}"]
     subprocess.Popen([*inside, sys.executable, "-m", "http.server", "-b", "127.0.0.1", "-d", "www",
                       str(PORT)], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
@@ -87,3 +100,40 @@ def commands(page, heading):
     section = re.search(rf'(?s)<h\d id="{heading}">(.*?)(<h\d|\Z)', text)[1]
     return [html.unescape(block)
             for block in re.findall(r"(?s)<pre[^>]*><code[^>]*>(.*?)</code>", section)]
+
+
+def run_steps(parser, prepare, functions):
+    """Calls `prepare` with the machine's network, and then each step in namespaces of its own."""
+    steps = {step.__name__: step for step in functions}
+    if sys.argv[1:2] == ["--apart"] and os.getpid() == 1:
+        with Site(sys.argv[3], "") as fresh:
+            print("ok", sys.argv[2], steps[sys.argv[2]](fresh, sys.argv[3]) or "")
+        return 0
+    parser.add_argument("--keep", metavar="DIR", type=os.path.abspath,
+                        help="keep the releases and base systems here, and use those that it has")
+    parser.add_argument("--prepare", action="store_true", help="only fill the directory of --keep")
+    parser.add_argument("steps", nargs="*", help=", ".join(steps) + " (default: all)")
+    arguments = parser.parse_args()
+    if unknown := set(arguments.steps) - set(steps):
+        parser.error(f"unknown step {unknown.pop()}")
+    if os.geteuid() != 0:
+        if subprocess.call(["sh", "-c", "sudo -n true"]) != 0:
+            print("skipped: this test needs root or sudo")
+            return 77
+        kept = [f"{name}={value}" for name, value in os.environ.items()
+                if re.match("BUILD$|LUMEO_|TMPDIR$", name)]
+        return subprocess.call(["sudo", "-n", "env", *kept, *sys.argv])
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    script, temporary = os.path.abspath(sys.argv[0]), os.environ.get("TMPDIR", "/var/tmp")
+    with tempfile.TemporaryDirectory(".lumeofs-release", dir=temporary) as place:
+        work = arguments.keep or place
+        os.makedirs(work, exist_ok=True)
+        os.chdir(work)
+        prepare(arguments, place)
+        for name in () if arguments.prepare else arguments.steps or steps:
+            with tempfile.TemporaryDirectory(dir=place) as hosts:
+                if subprocess.call(["unshare", "--net", "--pid", "--cgroup", "--mount-proc",
+                                    "--kill-child", sys.executable, "-uB", script, "--apart", name,
+                                    work], cwd=hosts):
+                    return 1
+    return 0
