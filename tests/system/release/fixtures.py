@@ -31,13 +31,19 @@ def make_key(path):
                      gpg --armor --export-secret-keys >{path}""")
 
 
+def sample_package(directory, version, architecture, name="sample"):
+    sh(f"""printf '%s\n' 'Package: {name}' 'Version: {version}' 'Maintainer: Test' \
+               "Architecture: {architecture}" 'Description: for {directory}' |
+               install -D /dev/stdin a/DEBIAN/control
+           mkdir -p {directory}; dpkg-deb --build a {directory}; rm -r a""")
+
+
 def add_sample_release(directory, version):
     """A release with one empty package, `sample`, signed by the file `key`."""
+    sample_package(f"{directory}/download/{version}/trixie", version,
+                   "$(dpkg --print-architecture)")
     with_keyring(f"""
-        gpg --import key; mkdir -p {directory}/download/{version}/trixie; cd $_/..
-        printf '%s\n' 'Package: sample' 'Version: {version}' 'Maintainer: Test' 'Description: -' \
-            "Architecture: $(dpkg --print-architecture)" | install -D /dev/stdin a/DEBIAN/control
-        dpkg-deb --build a trixie; rm -r a
+        gpg --import key; cd {directory}/download/{version}
         sha256sum trixie/* >SHA256SUMS; gpg --armor --detach-sign SHA256SUMS
         echo {version} >>../versions""")
 
