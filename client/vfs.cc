@@ -97,7 +97,9 @@ wire::MakeT make_of(InodeId parent, std::string name, uint32_t mode) {
 }  // namespace
 
 Vfs::Vfs(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
-    : mount_(std::make_unique<Mount>(loop, transport, prng, std::move(options))) {}
+    : mount_(std::make_unique<Mount>(loop, transport, prng, std::move(options))) {
+    mount_->reader.open_disk_cache(loop, prng.fork("cache"));
+}
 
 Vfs::~Vfs() = default;
 

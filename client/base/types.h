@@ -22,6 +22,9 @@
 #include "common/base/xattr_set.h"
 #include "common/env/process_identity.h"
 
+namespace lumeofs {
+class FileSystem;
+}
 namespace lumeofs::auth {
 class TokenKeys;
 }
@@ -296,6 +299,15 @@ struct ThreadState {
     Nanos processor_time = 0;
 };
 
+// The read cache on a local disk (client/cache/disk_cache.h).
+struct DiskCacheOptions {
+    FileSystem* files = nullptr;  // null: there is no cache. A hung call may outlive the client.
+    std::string directory;
+    uint64_t bytes = 0;
+    // Runs on a worker before each open, and gives the path to use. Unset: `directory` is created.
+    std::function<Result<std::string>()> prepare;
+};
+
 // ClientOptions is large on purpose: it has a field for each choice of a mount.
 struct ClientOptions {
     std::vector<std::string> metads;  // "host:port", all of them; the first good one leads on
@@ -311,6 +323,7 @@ struct ClientOptions {
     uint64_t dirty_limit = kClientDirtyBytesMax;
     uint64_t cache_limit = uint64_t{128} << 20;           // read-ahead blocks of all files together
     uint64_t metadata_cache_limit = uint64_t{256} << 20;  // see MetadataBudget
+    DiskCacheOptions disk_cache;
     std::function<Deferred()> deferred = [] { return Deferred{}; };
     bool soft = false;  // give up with Errc::timedout after `timeo`
     Nanos timeo = 60 * kSecond;

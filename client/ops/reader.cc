@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "client/base/layout.h"
+#include "client/cache/disk_cache.h"
 #include "client/inode/admission.h"
+#include "client/ops/cache_key.h"
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
@@ -76,7 +78,18 @@ struct Reader::Parts {
 };
 
 Reader::Reader(MetaClient& meta, ChunkClient& chunks, Leases& leases, const ClientOptions& options)
-    : meta_(meta), chunks_(chunks), leases_(leases), window_max_(options.read_ahead_max) {}
+    : meta_(meta),
+      chunks_(chunks),
+      leases_(leases),
+      window_max_(options.read_ahead_max),
+      cache_options_(options.disk_cache) {}
+
+Reader::~Reader() = default;
+
+void Reader::open_disk_cache(Loop& loop, Prng random) {
+    if (cache_options_.files != nullptr)
+        disk_cache_ = std::make_unique<DiskCache>(loop, random, cache_options_);
+}
 
 void Reader::read(const Caller& caller,
                   const HandlePtr& file,
@@ -256,13 +269,11 @@ void Reader::read_chunks(Read& read,
             if (chunk == chunks.end()) {
                 parts->add(at, zeros(span.length));
             } else {
-                chunks_.read(
-                    inode->ino,
-                    chunk->second,
-                    span.offset,
-                    span.length,
-                    [parts, at](Result<Buffer> data) { parts->add(at, std::move(data)); },
-                    [fate = read.caller.fate] { return is_waited_for(fate); });
+                read_chunk({inode,
+                            chunk->second,
+                            {at, span.length},
+                            [parts, at](Result<Buffer> data) { parts->add(at, std::move(data)); },
+                            [fate = read.caller.fate] { return is_waited_for(fate); }});
             }
         }
     };
@@ -326,16 +337,57 @@ void Reader::prefetch(const InodePtr& inode, uint64_t from, uint64_t to, const R
             continue;
         }
         auto segment = held.cache.add(from, end - from, reader);
-        chunks_.read(
-            inode->ino,
-            chunk->second,
-            from % kChunkSize,
-            end - from,
-            [segment](Result<Buffer> data) { segment->fill(std::move(data)); },
-            [segment] { return segment->wanted(); },
-            [segment] { return segment->dropped && segment->waiting.empty(); });
+        read_chunk({inode,
+                    chunk->second,
+                    {from, end - from},
+                    [segment](Result<Buffer> data) { segment->fill(std::move(data)); },
+                    [segment] { return segment->wanted(); },
+                    [segment] { return segment->dropped && segment->waiting.empty(); }});
         from = end;
     }
+}
+
+// --- the disk cache
+
+std::optional<CacheKey> Reader::key_at(const Inode& inode, uint64_t offset) const {
+    return disk_cache_ ? cache_key(meta_, inode, offset) : std::nullopt;
+}
+
+// A read without a lease has a layout of its own, even if a lease has come since.
+std::optional<CacheKey> Reader::key_of(const ChunkRead& read) const {
+    const uint64_t last = read.range.end() - 1;
+    const std::optional<CacheKey> key = key_at(*read.inode, last);
+    if (key && read.inode->held->layout.chunks.at(chunk_index(last)) == read.chunk) return key;
+    return std::nullopt;
+}
+
+void Reader::read_chunk(ChunkRead read) {
+    const std::optional<CacheKey> key = key_of(read);
+    if (!key) return ask_chunkds(std::move(read));
+    const DataRange range{read.range.offset % kChunkSize, read.range.length};
+    const uint64_t serial = read.inode->serial;
+    auto found = [=, this, key = *key, read = std::move(read)](const std::optional<Buffer>& hit) {
+        if (hit) return read.done(*hit);
+        ChunkRead miss = read;
+        miss.done = [=, this](const Result<Buffer>& data) {
+            // The lease must have lasted from the start of the fetch to its end.
+            if (data && read.inode->serial == serial && key_of(read) == key)
+                disk_cache_->insert({key, range.offset, *data});
+            read.done(data);
+        };
+        ask_chunkds(std::move(miss));
+    };
+    disk_cache_->read(*key, range, std::move(found));
+}
+
+void Reader::ask_chunkds(ChunkRead read) {
+    chunks_.read(read.inode->ino,
+                 std::move(read.chunk),
+                 read.range.offset % kChunkSize,
+                 read.range.length,
+                 std::move(read.done),
+                 std::move(read.wanted),
+                 std::move(read.cancelled));
 }
 
 }  // namespace lumeofs::client

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reader: read. Under a lease: our own changes first, then blocks read ahead, then the chunkds.
-// Without one: a fresh layout from the leader serves this one read, and nothing is kept [8].
+// Reader: read. Under a lease: our own changes first, then blocks read ahead, then the disk cache,
+// then the chunkds. Without one: a fresh layout from the leader serves this one read, and nothing
+// is kept [8].
 // single-thread: the loop.
 #pragma once
 
@@ -13,9 +14,25 @@
 
 namespace lumeofs::client {
 
+class DiskCache;
+struct CacheKey;
+
 class Reader {
 public:
+    // As the arguments of ChunkClient::read.
+    struct ChunkRead {
+        InodePtr inode;
+        ChunkPtr chunk;
+        DataRange range;  // of the file
+        Done<Buffer> done;
+        std::function<bool()> wanted;
+        std::function<bool()> cancelled = {};
+    };
+
     Reader(MetaClient& meta, ChunkClient& chunks, Leases& leases, const ClientOptions& options);
+    ~Reader();
+    // If the options name one. Its workers post to `loop` from their threads.
+    void open_disk_cache(Loop& loop, Prng random);
 
     void read(const Caller& caller, const HandlePtr& file, DataRange range, Done<ReadData> done);
     // Learns the chunks of the range, and of some beyond; they are kept as long as the lease.
@@ -23,6 +40,10 @@ public:
     // Leases count again, or have ended: goes on with the reads that wait for that.
     void resume();
     void prefetch(const InodePtr& inode, uint64_t from, uint64_t to, const ReaderId& reader = {});
+    // From the disk cache, or else from the chunkds and into that cache.
+    void read_chunk(ChunkRead read);
+    DiskCache* disk_cache() const { return disk_cache_.get(); }  // null: there is none
+    std::optional<CacheKey> key_at(const Inode& inode, uint64_t offset) const;
 
 private:
     struct Read;   // one read, over all its attempts
@@ -38,11 +59,15 @@ private:
                      ReadCache* cache,  // may be null
                      const std::map<uint32_t, ChunkPtr>& chunks,
                      Done<ReadData> done);
+    std::optional<CacheKey> key_of(const ChunkRead& read) const;
+    void ask_chunkds(ChunkRead read);
 
     MetaClient& meta_;
     ChunkClient& chunks_;
     Leases& leases_;
     const uint64_t window_max_;
+    const DiskCacheOptions& cache_options_;
+    std::unique_ptr<DiskCache> disk_cache_;
     std::vector<Task> stalled_;
 };
 

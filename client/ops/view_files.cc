@@ -3,6 +3,7 @@
 
 #include <sys/stat.h>
 
+#include "client/cache/disk_cache.h"
 #include "client/inode/admission.h"
 #include "client/rpc/convert.h"
 #include "common/wire/codec.h"
@@ -70,7 +71,8 @@ void ViewFiles::open_control(InodeId number, uint64_t which, const Done<Opened>&
         done(opened);
     };
     if (which == wire::Control::kStatus) return ask_status(meta_.leader_link(), with_text);
-    const std::string text = status_().text();
+    std::string text = status_().text();
+    if (const DiskCache* cache = reader_.disk_cache()) text += cache->status().text();
     with_text(Bytes(text.begin(), text.end()));
 }
 
@@ -80,6 +82,7 @@ Opened ViewFiles::add_handle(wire::MetaReplyT layout) {
     file->inode = inodes_.unlisted(file->ino);
     layout.lease = wire::LeaseMode::read;
     file->inode->adopt_grant(layout, false);
+    file->inode->held->view_session = meta_.session();
     Opened opened;
     opened.attr = file->inode->shown();
     opened.handle = inodes_.open_handle(file);

@@ -66,6 +66,7 @@ lumeo_unit(client client MESSAGES LINKS lumeo_client_fixture
 target_sources(unit_client PRIVATE client/append_kernel.cc)
 lumeo_test(unit_client_models unit LONG unit
     COMMAND env LUMEO_TEST_FACTOR=4 $<TARGET_FILE:unit_client> "-tc=random operations*")
+lumeo_unit(cache cache MESSAGES LINKS lumeo_client_fixture)
 lumeo_unit(health health MESSAGES LINKS lumeo_client_fixture)
 lumeo_unit(names names MESSAGES LINKS lumeo_client_fixture)
 lumeo_unit(outage outage MESSAGES LINKS lumeo_client_fixture)
@@ -86,7 +87,7 @@ lumeo_unit(regressions regressions MESSAGES LINKS lumeo_client_fixture)
 
 # These have models, which must catch the bugs that their cases plant.
 if(LUMEO_PLANTED_BUGS)
-    foreach(name mirror namespace)
+    foreach(name cache mirror namespace)
         lumeo_test(${name}_planted_bugs unit LONG planted-bugs COMMAND $<TARGET_FILE:unit_${name}>
             "--test-case=*it catches what was planted")
         add_dependencies(planted_bug_tests unit_${name})
