@@ -22,7 +22,7 @@ constexpr Topic kTopics[] = {
     {"Files and directories",
      " file upload download ls cat clone rm chown job dirstat largest policy quota "},
     {"Data protection", " snapshot versions trash changes backup synceronly mirror "},
-    {"Clients and access", " sessions client token export key certificate audit sync "},
+    {"Clients and access", " sessions client token export key certificate audit sync warmup "},
     {"Monitoring and API", " top oplog stats profile slow metrics api "},
 };
 
@@ -66,6 +66,8 @@ constexpr std::string_view kExamples[] = {
     "snapshot rollback /home monday",
     "snapshot diff /home monday tuesday",
     "largest /home --depth 1",
+    "warmup /mnt/imagenet",
+    "warmup /mnt/imagenet --check",
     "top --by user",
     "top /mnt --by file",
     "changes keep 7d",

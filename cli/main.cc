@@ -24,7 +24,9 @@ static int run_command(const cli::Arguments& typed) {
     const Result<cli::Arguments> resolved = cli::resolve_paths(typed, &meanings);
     const cli::Arguments& arguments = resolved ? *resolved : typed;
     cli::Call call(arguments.given, arguments.metads);
-    const bool needs_key = typed.command->asks() && typed.given["mounted"].is_null();
+    const bool asks_mount =
+        !typed.given["mounted"].is_null() || cli::names_mount(typed.given["whose"].text());
+    const bool needs_key = typed.command->asks() && !asks_mount;
     const Status ready = resolved && needs_key ? call.read_key() : resolved.status();
     if (ready.code() == Errc::unavailable)
         return call.complain(api_error(503, "no_leader", ready.text()));

@@ -65,17 +65,17 @@ public:
 
     uint64_t file_count() const { return files_; }
 
-    // Prints the outcome; the exit status.
-    int finish(bool as_json) {
+    // Prints the outcome, in JSON with the fields of `more`; the exit status.
+    int finish(bool as_json, const Json& more = Json::object()) {
         if (shown_) std::fputs("\r\033[K", stderr);
         std::ranges::sort(problems_);
         if (as_json) {
-            const Json out = {{"action", verb_},
-                              {"files", files_},
-                              {"bytes", bytes_},
-                              {"bytes_per_second", speed(time_now())},
-                              {"problems", std::vector<Json>(problems_.begin(), problems_.end())}};
-            print(out.indented() + "\n");
+            Json out = {{"action", verb_},
+                        {"files", files_},
+                        {"bytes", bytes_},
+                        {"bytes_per_second", speed(time_now())},
+                        {"problems", std::vector<Json>(problems_.begin(), problems_.end())}};
+            print(out.merge(more).indented() + "\n");
         } else {
             for (const std::string& text : problems_) {
                 std::fprintf(stderr, "lumeofs: %s\n", printable(text).c_str());

@@ -36,6 +36,7 @@
 #include "fuse/guard/shared_guard.h"
 #include "fuse/inotify/inotify_events.h"
 #include "fuse/kernel/kernel_mount.h"
+#include "fuse/local_files.h"
 #include "fuse/reach.h"
 #include "fuse/takeover.h"
 
@@ -316,6 +317,7 @@ client::ClientOptions options_of_this_host(const MountOptions& options) {
     ours.identify = own_process_identity;
     ours.is_local = is_local_address;
     ours.mount_path = options.mount_point;
+    ours.disk_cache = disk_cache_of(options);
     ours.is_dying = is_dying;
     ours.belongs_to = belongs_to;
     ours.waits_as_process = waits_as_process;
@@ -424,22 +426,6 @@ void connect_to_session(Session* const& mounted, client::ClientOptions* options)
     options->directories = [&mounted](size_t most) {
         return mounted ? mounted->known_nodes().directories(most) : std::vector<uint64_t>();
     };
-}
-
-// Follows symbolic links, but asks the kernel nothing about the mount.
-bool leads_into(const std::string& mount_point, const std::filesystem::path& path, int links = 40) {
-    std::filesystem::path at;
-    for (auto part = path.begin(); part != path.end(); ++part) {
-        at = (at / *part).lexically_normal();
-        if (at == mount_point) return true;
-        std::error_code is_no_link;
-        const std::filesystem::path target = std::filesystem::read_symlink(at, is_no_link);
-        if (is_no_link) continue;
-        at = at.parent_path() / target;
-        while (++part != path.end()) at /= *part;
-        return links > 0 && leads_into(mount_point, at, links - 1);
-    }
-    return false;
 }
 
 // The client would wait for itself when it opens or writes a file in its own mount.

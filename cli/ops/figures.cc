@@ -6,10 +6,14 @@
 #include <sys/xattr.h>
 
 #include <cmath>
+#include <filesystem>
 #include <map>
 #include <utility>
 #include "cli/ops/ops.h"
+#include "cli/path_arguments.h"
 #include "cli/process.h"
+#include "common/env/daemon.h"
+#include "common/env/mount_table.h"
 #include "common/prometheus/exposition.h"
 
 namespace lumeofs::cli {
@@ -28,8 +32,7 @@ ApiAnswer ask_mount(const std::string& path) {
 
 ApiAnswer take_look(Call& call) {
     const std::string whose = call["whose"].text();
-    const bool is_path = whose.find('/') != std::string::npos || whose == ".";
-    ApiAnswer look = is_path ? ask_mount(whose)
+    ApiAnswer look = names_mount(whose) ? ask_mount(whose)
                      : whose.empty() || whose == "metad"
                          ? call.ask("GET /stats")
                          : call.ask_node(whose, {"GET", "/stats", {{"own", true}}});
@@ -103,6 +106,64 @@ Json sum_between(const Json& before, const Json& after) {
             {"waits_for", after["waits_for"]}};
 }
 
+void add_cache_traffic(const Json& before, const Json& after, Json* sum) {
+    const double seconds =
+        std::max(after["clock_ms"].real() - before["clock_ms"].real(), 1.0) / 1e3;
+    const auto rate = [&](const char* key) {
+        return std::max(after["disk_cache"][key].real() - before["disk_cache"][key].real(), 0.0) /
+               seconds;
+    };
+    sum->merge({{"cache_hits_per_second", std::llround(rate("hits"))},
+                {"cache_misses_per_second", std::llround(rate("misses"))},
+                {"cache_hit_mbps", as_mbps(rate("hit_bytes"))},
+                {"cache_miss_mbps", as_mbps(rate("miss_bytes"))},
+                {"cache_problem", after["disk_cache"]["problem"]}});
+}
+
+std::string stats_remark(const Json& sum) {
+    if (!sum["waits_for"].is_null()) return "waits for " + sum["waits_for"].text();
+    if (sum["cache_problem"].is_null()) return sum["busiest"].text();
+    return format("{} (cache: {})", sum["busiest"].text(), printable(sum["cache_problem"].text()));
+}
+
+ApiAnswer cache_metrics(const std::string& path) {
+    ApiAnswer answer = ask_disk_cache(path);
+    if (!answer.is_ok()) return answer;
+    const Json& cache = answer.json;
+    std::error_code unknown;
+    const std::vector<HostMount> table = read_mount_table();
+    const HostMount* mount = lumeofs_mount_at(table, std::filesystem::canonical(path, unknown));
+    const Json labels = {{"mount", mount != nullptr ? mount->point : path}};
+    Metrics metrics(host_name());
+    metrics.gauge(
+        "cache_up", "1 if the disk cache works.", cache["problem"].is_null() ? 1 : 0, labels);
+    metrics.gauge("cache_size_bytes", "The cache_size of the mount.", cache["size_bytes"], labels);
+    metrics.gauge("cache_cached_bytes", "Data in the disk cache.", cache["cached_bytes"], labels);
+    for (const auto& [name, help] :
+         {std::pair{"hits_total", "Reads that the disk cache has served."},
+          {"hit_bytes_total", "Data that the disk cache has served."},
+          {"misses_total", "Cacheable reads that went to the cluster."},
+          {"miss_bytes_total", "Cacheable data that came from the cluster."},
+          {"read_errors_total", "Misses because of damaged data."},
+          {"dropped_bytes_total", "Data that the disk cache has failed to store."},
+          {"evicted_bytes_total", "Data that the disk cache has removed to make room."}}) {
+        const std::string_view key(name, std::string_view(name).rfind('_'));
+        metrics.counter(std::string("cache_") + name, help, cache[key].number(), labels);
+    }
+    return metrics.answer();
+}
+
+int print_metrics(Call& call, const std::vector<Json>& metrics) {
+    const std::string file = call["textfile"].text();
+    if (file.empty()) {
+        return call.tell(api_list(metrics),
+                         [](const Json& list) { return exposition(list["items"].items()); });
+    }
+    if (write_whole_file(file, exposition(metrics))) return 0;
+    return call.complain(api_error(
+        500, "failed", "cannot write " + file + ": its directory must exist, and be writable"));
+}
+
 // File data bypasses the metads, so their line shows the throughput that the clients report.
 void add_client_throughput(Call& call, Json* sum) {
     const Json clients = ask_clients(call, 1);
@@ -133,6 +194,15 @@ std::string top_text(const Json& all) {
 }
 
 }  // namespace
+
+ApiAnswer ask_disk_cache(const std::string& mounted) {
+    ApiAnswer answer = ask_mount(mounted);
+    if (!answer.is_ok()) return answer;
+    if (!answer.json["disk_cache"].is_null()) return {200, answer.json["disk_cache"]};
+    return api_error(409,
+                     "conflict",
+                     "the mount of " + mounted + " has no disk cache; see its option cache_dir");
+}
 
 int top(Call& call) {
     for (const char* option : {"by", "mounted", "volume", "rows"}) {
@@ -171,8 +241,12 @@ int top(Call& call) {
 }
 
 int show_stats(Call& call) {
-    constexpr const char* kLine = "{:>8} {:>9} {:>7} {:>10} {:>10} {:>10}  {}\n";
+    constexpr const char* kLine = "{:>8} {:>9} {:>7} {:>10} {:>10} {:>10}{}  {}\n";
     ApiAnswer before = take_look(call);
+    const bool has_cache = !before.json["disk_cache"].is_null();
+    const auto cache_columns = [has_cache](const std::string& hits, const std::string& misses) {
+        return has_cache ? format(" {:>10} {:>10}", hits, misses) : "";
+    };
     for (uint64_t i = 0; before.is_ok() && i < looks_wanted(call); ++i) {
         if (i % 20 == 0 && !call.as_json())
             print(format(kLine,
@@ -182,11 +256,14 @@ int show_stats(Call& call) {
                          "READ-MB/S",
                          "WRITE-MB/S",
                          "DIRTY",
+                         cache_columns("HIT-MB/S", "MISS-MB/S"),
                          "BUSIEST"));
         look_again_later(kSecond);
         const ApiAnswer after = take_look(call);
         if (!after.is_ok()) return call.complain(after);
-        Json sum = sum_between(std::exchange(before, after).json, after.json);
+        Json sum = sum_between(before.json, after.json);
+        if (has_cache) add_cache_traffic(before.json, after.json, &sum);
+        before = after;
         if (!after.json["ns_stats"].is_null()) add_client_throughput(call, &sum);
         const auto figure = [&sum](const char* key, int places) {
             return format("{:.{}f}", sum[key].real(), places);
@@ -199,8 +276,8 @@ int show_stats(Call& call) {
                    figure("read_mbps", 1),
                    figure("write_mbps", 1),
                    sum["dirty_bytes"].is_null() ? "-" : size_text(sum["dirty_bytes"].number()),
-                   sum["waits_for"].is_null() ? sum["busiest"].text()
-                                              : "waits for " + sum["waits_for"].text());
+                   cache_columns(figure("cache_hit_mbps", 1), figure("cache_miss_mbps", 1)),
+                   stats_remark(sum));
         print(call.as_json() ? sum.compact() + "\n" : line);
     }
     return before.is_ok() ? 0 : call.complain(before);
@@ -243,6 +320,11 @@ int show_slow(Call& call) {
 
 // Without a leader the metads' own metrics say so, and the exit status does.
 int show_metrics(Call& call) {
+    if (!call["mounted"].is_null()) {
+        const ApiAnswer cache = cache_metrics(call["mounted"].text());
+        return cache.is_ok() ? print_metrics(call, cache.json["items"].items())
+                             : call.complain(cache);
+    }
     const ApiAnswer nodes = call.ask("GET /nodes");
     std::vector<Json> metrics;
     const auto addresses =
@@ -250,14 +332,7 @@ int show_metrics(Call& call) {
     for (const ApiAnswer& answer : call.admin().ask_all(addresses, {"GET", "/metrics"})) {
         for (const Json& one : answer.json["items"].items()) metrics.push_back(one);
     }
-    const std::string file = call["textfile"].text();
-    if (file.empty()) {
-        call.tell(api_list(metrics),
-                  [](const Json& list) { return exposition(list["items"].items()); });
-    } else if (!write_whole_file(file, exposition(metrics))) {
-        return call.complain(api_error(
-            500, "failed", "cannot write " + file + ": its directory must exist, and be writable"));
-    }
+    if (const int failed = print_metrics(call, metrics); failed != 0) return failed;
     return nodes.is_ok() ? 0 : call.complain(nodes);
 }
 

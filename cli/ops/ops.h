@@ -81,12 +81,15 @@ Run notify, list_gateways, remove_gateway;
 Run init_cluster, join_cluster;
 // mounts.cc: the mounts of this host
 Run sync_mount;
+// warmup.cc: the disk cache of a mount
+Run warm_up;
 // mount_upgrades.cc
 Run upgrade_mounts;
 // activity.cc: the sources of load; tree_scans.cc: questions about whole trees
 Run show_activity, show_operations, show_largest, compare_snapshots;
 // figures.cc: where the time goes
 Run top, show_stats, show_profile, show_slow, show_metrics;
+ApiAnswer ask_disk_cache(const std::string& mounted);  // its figures
 
 inline Show as_table(std::string_view columns) {
     return [columns](const Json& list) { return table_text(list["items"], columns); };

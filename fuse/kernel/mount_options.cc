@@ -204,6 +204,19 @@ constexpr Text kTexts[] = {
          to.kernel_cache = text != "0";
          return text == "0" || text == "1";
      }},
+    {"cache_dir",
+     "the absolute path of a directory on a local disk for a read cache, or none",
+     [](MountOptions& to, const std::string& text) {
+         to.client.disk_cache.directory = text == "none" ? "" : text;
+         return text.starts_with('/') || text == "none";
+     }},
+    {"cache_size",
+     "a size for the cache in cache_dir, from 64M to 32T",
+     [](MountOptions& to, const std::string& text) {
+         const Result<uint64_t> bytes = parse_size(text);
+         to.client.disk_cache.bytes = bytes ? *bytes : 0;
+         return bytes && *bytes >= 64 * kMegabyte && *bytes <= uint64_t{32} << 40;
+     }},
     {"on_loss",
      "author, mount or continue (whose removals and renames fail after a loss)",
      [](MountOptions& to, const std::string& text) {
@@ -393,6 +406,8 @@ Result<MountOptions> parse_mount_options(const std::vector<std::string>& args) {
             "DIR");
     }
     LFS_TRY(check_inotify(options));
+    if (!options.client.disk_cache.directory.empty() && options.client.disk_cache.bytes == 0)
+        return wrong("option cache_dir needs cache_size, such as cache_size=500G");
     options.source = given["SOURCE"];
     options.mount_point = given["DIR"];
     const std::string subdir = std::exchange(options.client.subdir, "");  // of -o

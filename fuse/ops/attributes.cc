@@ -6,11 +6,12 @@
 #include "common/admin/figures.h"
 #include "common/admin/mount_control.h"
 #include "common/admin/mount_upgrade.h"
+#include "common/admin/mount_warmup.h"
 #include "common/base/cluster_id.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
 #include "fuse/callers/callers.h"
-#include "fuse/ops/ops.h"
+#include "fuse/ops/cache.h"
 #include "fuse/serving/control_channel.h"
 
 namespace lumeofs::fusefs {
@@ -152,6 +153,8 @@ void file_flags(fuse_req_t req,
     const auto* bytes = static_cast<const uint8_t*>(in);
     if (command == kControlCommand && (ioctl_flags & FUSE_IOCTL_DIR) != 0)
         return control_request(req, ino, info->fh, {bytes, in_bytes});
+    if (command == kWarmupCommand && (ioctl_flags & FUSE_IOCTL_DIR) == 0)
+        return warmup_request(req, info->fh, {bytes, in_bytes});
     s.run_at(req, "ioctl", {ino}, [=, &s, given = Bytes(bytes, bytes + in_bytes)](RequestPtr r) {
         auto answer = done_with<client::Attr>(r, [=](Request& q, const client::Attr& attr) {
             uint32_t flags = attr.flags & InodeFlags::kOfChattr;
@@ -259,6 +262,7 @@ Bytes figures_of(Session& session) {
         stats_json(vfs.requests())
             .merge(
                 {{"dirty_bytes", status.dirty_bytes},
+                 {"disk_cache", disk_cache_json(session)},
                  {"changes_logged", status.changes_logged},
                  {"changes_lost", status.changes_lost},
                  {"fences", fences_json(status.fences, 0)},

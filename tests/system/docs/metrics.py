@@ -24,6 +24,7 @@ EXPORTERS = {
     ("chunkd", "add_disk_metrics"): "Every chunkd",
     ("chunkd", "metrics"): "Every chunkd",
     ("s3", "prometheus_text"): "Every S3 gateway",
+    ("cli", "cache_metrics"): "`lumeofs metrics MOUNTED`",
 }
 STRING = r'"(?:[^"\\\n]|\\.)*"'
 CALL = re.compile(r"(?<![\w:])(?<!void )(gauge|counter|histogram)\(")
