@@ -27,6 +27,9 @@ std::optional<CacheKey> cache_key(const MetaClient& meta, const Inode& inode, ui
     }
     const auto chunk = held.layout.chunks.find(chunk_index(offset));
     if (chunk == held.layout.chunks.end()) return std::nullopt;
+    // A chunk that is frozen becomes valid only up to the file's end, which changes no byte.
+    const uint64_t valid_to = chunk->second->grant.valid_to;
+    const bool hides_bytes = chunk->first * kChunkSize + valid_to < version->size;
     const std::array<uint64_t, 10> identity{
         meta.hello().cluster_id_high,
         meta.hello().cluster_id_low,
@@ -37,7 +40,7 @@ std::optional<CacheKey> cache_key(const MetaClient& meta, const Inode& inode, ui
         planted_bug("client.cache_ignores_version") ? 0 : version->rewrites,
         chunk->first,
         chunk->second->grant.chunk,
-        chunk->second->grant.valid_to};
+        hides_bytes ? valid_to : kChunkSize};
     return CacheKey::of({reinterpret_cast<const uint8_t*>(identity.data()), sizeof identity});
 }
 
