@@ -70,6 +70,7 @@ struct Held {
     Layout layout;
     ReadCache cache;
     std::vector<InodeId> quota_accounts;  // whose byte quotas limit the file (quotas.h)
+    uint64_t view_session = 0;            // of a view's file: the session that has opened it
     bool owner_quotas = false;            // the volume has quotas of users or groups
 
     // With our changes.

@@ -297,6 +297,18 @@ void Cluster::start_chunkd(Process& process) {
     if (!process.up) ended_itself(process, status);
 }
 
+// Each start finds the cache as a power cut has left it, and with some rot.
+static client::DiskCacheOptions damaged_cache(Process& process, Prng random) {
+    if (!process.cache_disk) process.cache_disk = std::make_unique<SimDisk>();
+    SimDisk& disk = *process.cache_disk;
+    disk.power_cut(random.next());
+    disk.power_on();
+    for (const std::string& file : disk.files())
+        disk.flip_bit(file, random.below(disk.size_of(file) + 1), 0);
+    disk.model("/cache").jitter = random.chance(1, 8) ? 1'200 * kMillisecond : kMillisecond;
+    return {&disk, "/cache", uint64_t{4} << 20, {}};
+}
+
 void Cluster::start_client(Process& process) {
     client::ClientOptions options;
     options.metads = metad_addresses();
@@ -309,6 +321,8 @@ void Cluster::start_client(Process& process) {
     options.cache_limit = uint64_t{8} << 20;
     if (Prng budget = Prng(seed_).fork("metadata budget"); budget.chance(1, 3))
         options.metadata_cache_limit = uint64_t{2'048} << budget.below(5);
+    if (!shape_.alike && Prng(seed_).fork("disk cache").chance(1, 2))
+        options.disk_cache = damaged_cache(process, Prng(seed_ + process.id + process.starts));
     options.clone_min = 1;
     options.read_ahead_max = uint64_t{1} << 20;
     if (seed_ % 3 != 0) options.link_silence = static_cast<Nanos>(seed_ % 5 + 1) * kSecond / 2;

@@ -59,7 +59,8 @@ struct Process {
     Kind kind = Kind::metad;
     ProcessId id = 0;
     std::string name;
-    std::unique_ptr<SimDisk> disk;  // servers
+    std::unique_ptr<SimDisk> disk;        // servers
+    std::unique_ptr<SimDisk> cache_disk;  // some clients
     std::unique_ptr<SimSqliteVfs> sqlite;
     auth::Tokens key_file;                                 // it survives everything
     std::function<void(chunkd::ChunkdConfig&)> configure;  // at each start; may be empty
