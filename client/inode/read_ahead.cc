@@ -14,6 +14,9 @@ constexpr uint64_t kLaneStep = 2 * kReadAheadSegment;  // each step may cost a s
 constexpr uint64_t kWindowPerLane = 4 * kReadAheadSegment;
 constexpr uint64_t kBehindLanes = 4 * kReadAheadSegment;
 constexpr uint64_t kFetchedPerRead = 3;
+// In reads and not bytes: a window that saves many small requests is worth its unused end.
+constexpr uint32_t kLongRunReads = 8;
+constexpr uint32_t kFailedRunsMax = 4;
 
 }  // namespace
 
@@ -21,6 +24,8 @@ bool ReadAhead::on_read(DataRange read, uint64_t window_max, uint64_t share) {
     // The kernel sends read-ahead requests in parallel, so they may come a little out of order.
     const uint64_t slack = std::max(window_, kReadAheadMin);
     if (pause_bytes_ > 0 || read.offset + slack < expected_ || read.offset > expected_ + slack) {
+        if (pause_bytes_ == 0 && window_ > 0 && run_reads_ < kLongRunReads) ++failed_runs_;
+        run_reads_ = 1;
         pause_bytes_ -= std::min(pause_bytes_, read.length);
         expected_ = read.end();
         window_ = streamed_ = skipped_ = 0;
@@ -31,7 +36,9 @@ bool ReadAhead::on_read(DataRange read, uint64_t window_max, uint64_t share) {
     const uint64_t used = std::min(read.length, passed + skipped_);
     skipped_ = std::min(skipped_ + passed - used, slack);
     expected_ += passed;
-    if (used > 0) {
+    if (run_reads_ < kLongRunReads && ++run_reads_ == kLongRunReads && failed_runs_ > 0)
+        --failed_runs_;
+    if (used > 0 && failed_runs_ < kFailedRunsMax) {
         const uint64_t paid = window_ + kFetchedPerRead * used;
         window_ = std::max(std::min(paid - std::min(paid, passed), 2 * window_), kReadAheadMin);
     }

@@ -13,6 +13,8 @@ namespace {
 
 constexpr size_t kFilesAhead = 16;
 constexpr uint64_t kPrefetchedBytesMax = uint64_t{256} << 10;
+constexpr uint64_t kDataCreditMax = 2 * kFilesAhead * kPrefetchedBytesMax;
+static_assert(kPrefetchedBytesMax / kBlockSize <= UINT8_MAX);
 constexpr size_t kOpensPerBatchEarned = 8;
 constexpr size_t kExaminedPerBatch = 256;
 // Most listings lead to no open, so they get only a part of the budget.
@@ -26,8 +28,10 @@ DirectoryPrefetch::DirectoryPrefetch(
       inodes_(inodes),
       files_(files),
       reader_(reader),
+      data_credit_bytes_(2 * kPrefetchedBytesMax),  // the first prediction precedes its read
       account_(budget, [this](uint64_t bytes) { evict(bytes); }) {
     names_.on_listing_kept = [this](const auto& page, uint64_t cookie) { learn(page, cookie); };
+    reader_.on_read = [this](Handle& handle, uint64_t bytes) { note_read(handle, bytes); };
 }
 
 // --- listings
@@ -133,7 +137,10 @@ std::vector<InodeId> DirectoryPrefetch::predict(Directory& directory, File& open
     if (before == Use::opened) return predicted;
     const size_t position = opened.position;
     const bool in_order = std::exchange(directory.expected, position + 1) == position;
-    if (in_order || before == Use::prefetched) credit_ = std::min(credit_ + 2, 2 * kFilesAhead);
+    if (in_order || before == Use::prefetched) {
+        credit_ = std::min(credit_ + 2, 2 * kFilesAhead);
+        opened.earning_blocks = kPrefetchedBytesMax / kBlockSize;
+    }
     const size_t end = std::min(directory.files.size(), position + 1 + kFilesAhead);
     for (size_t i = position + 1; i < end && credit_ > 0; ++i) {
         File* next = listed_.find(directory.files[i]);
@@ -157,9 +164,31 @@ void DirectoryPrefetch::fetch(InodeId ino) {
             if (!inode->opens.is_cacheable()) credit_ = 0;  // this leader shares no read leases
             if (inode->lease.mode() == wire::LeaseMode::read && !inode->held->small() &&
                 !inode->retained.is_current())
-                reader_.prefetch(inode, 0, std::min(inode->held->size, kPrefetchedBytesMax));
+                fetch_data(inode);
             files_.release(file->handle);
         });
+}
+
+void DirectoryPrefetch::fetch_data(const InodePtr& inode) {
+    const uint64_t bytes = std::min(inode->held->size, kPrefetchedBytesMax);
+    if (bytes > data_credit_bytes_) {
+        if (File* file = listed_.find(inode->ino)) file->lacked_credit = true;
+        return;
+    }
+    data_credit_bytes_ -= bytes;
+    reader_.prefetch(inode, 0, bytes);
+}
+
+void DirectoryPrefetch::note_read(Handle& handle, uint64_t bytes) {
+    const Inode& inode = *handle.inode;
+    File* file = listed_.find(inode.ino);
+    if (!file || !inode.held) return;
+    // The files before it were not read to their ends.
+    if (std::exchange(file->lacked_credit, false)) handle.read_ahead.expect_no_stream();
+    const uint64_t asked = (std::min(bytes, inode.held->size) + kBlockSize - 1) / kBlockSize;
+    const uint64_t blocks = std::min<uint64_t>(asked, file->earning_blocks);
+    file->earning_blocks = static_cast<uint8_t>(file->earning_blocks - blocks);
+    data_credit_bytes_ = std::min(data_credit_bytes_ + 2 * blocks * kBlockSize, kDataCreditMax);
 }
 
 }  // namespace lumeofs::client

@@ -4,8 +4,10 @@
 // In any order, as a data loader reads: every eighth file that programs open pays for one request
 // that opens 64 more. Their data is not fetched.
 //
-// In the order of the listing, as tar, cp and grep read: the next files are also read ahead. Each
-// costs one *credit*, and each correct prediction earns two, so random access soon stops it.
+// In the order of the listing, as tar, cp and grep read: the next files are opened and read ahead.
+// Each open costs one *credit*, and each correct prediction earns two, so random access soon stops
+// it. Data has a credit of its own, in bytes, which only reads of those files earn: a program may
+// open each file and read little or nothing.
 //
 // Leases keep the results coherent, so a listing here may be outdated. Only files whose attributes
 // are cached are opened: no other client is writing those. single-thread: the loop.
@@ -38,6 +40,8 @@ private:
         InodeId directory;
         uint32_t position = 0;  // in its `files`
         Use use = Use::none;
+        uint8_t earning_blocks = 0;  // that may still be read for credit
+        bool lacked_credit = false;  // for its data, and it was not read since
     };
     struct Directory {
         InodeId ino;
@@ -57,6 +61,8 @@ private:
     void open_batch(Directory& directory);
     std::vector<InodeId> predict(Directory& directory, File& opened);
     void fetch(InodeId ino);
+    void fetch_data(const InodePtr& inode);
+    void note_read(Handle& handle, uint64_t bytes);
 
     KnownNames& names_;
     Inodes& inodes_;
@@ -65,6 +71,7 @@ private:
     DenseTable<Directory> directories_;
     DenseTable<File> listed_;  // a file with several links belongs to the directory listed last
     size_t credit_ = 0;
+    uint64_t data_credit_bytes_;
     Prng random_{0};
     MetadataBudget::Account account_;
 };

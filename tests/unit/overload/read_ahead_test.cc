@@ -3,6 +3,7 @@
 #include "client/inode/read_ahead.h"
 
 #include "common/wire/codec.h"
+#include "tests/unit/client/namer.h"
 #include "tests/unit/overload/streams.h"
 
 namespace lumeofs::client_test {
@@ -70,6 +71,63 @@ TEST_CASE_FIXTURE(TwoReaders, "read-ahead: an idle O_RDWR descriptor elsewhere c
     read(b, file, 0, content.size());
     CHECK(cluster.traffic.to_metads() == requests);
     CHECK(fetched == content.size());
+}
+
+TEST_CASE_FIXTURE(TwoReaders, "read-ahead: short runs stop it, and a long one brings it back") {
+    const HandleId file = b.open(ino, 0)->handle;
+    const auto fetched_for_records = [&](uint64_t from_mib, uint64_t to_mib) {
+        fetched = 0;
+        for (uint64_t end = to_mib * kMiB; end > from_mib * kMiB; end -= kMiB / 2)
+            read(b, file, end - kMiB / 2, 2 * kReadBytes);
+        cluster.run_for(kSecond);
+        return fetched;
+    };
+    CHECK(fetched_for_records(6, 8) == 4 * (3 * kReadBytes));
+    CHECK(fetched_for_records(3, 6) == 6 * (2 * kReadBytes));
+    fetched = 0;
+    read(b, file, 0, 3 * kMiB / 2);
+    cluster.run_for(kSecond);
+    CHECK(fetched >= 2 * kMiB);
+}
+
+TEST_CASE("read-ahead: runs of many small reads keep their windows") {
+    ReadAhead ahead;
+    for (uint64_t start = kMiB; start < 20 * kMiB; start += kMiB) {
+        for (uint64_t at = start; at < start + 16 * kBlockSize; at += kBlockSize)
+            REQUIRE(ahead.on_read({at, kBlockSize}, 16 * kMiB, 128 * kMiB) == (at > start));
+    }
+}
+
+TEST_CASE("read-ahead: the files of a directory are fetched as far as programs read them") {
+    constexpr uint64_t kFiles = 60, kSize = 112 << 10, kFirstCredit = 512 << 10;
+    Cluster cluster;
+    Namer writer(cluster, 1), reader(cluster, 2);
+    const InodeId dir = writer.mkdir(kRootInode, "set")->ino;
+    std::vector<InodeId> files(kFiles);
+    for (size_t i = 0; i < kFiles; ++i) files[i] = *writer.file(dir, std::to_string(i), kSize);
+    REQUIRE(writer.sync_all().is_ok());
+    cluster.run_for(10 * kSecond);
+    REQUIRE(reader.list(dir).size() == kFiles);
+    uint64_t fetched = 0, used = 0, waits = 0;
+    cluster.network.inspect = [&fetched](sim::ProcessId, sim::ProcessId, const Frame& frame) {
+        fetched += frame.payload.size();
+        return sim::Fate();
+    };
+    SUBCASE("not at all") {}
+    SUBCASE("their headers") { used = kBlockSize; }
+    SUBCASE("whole") { used = kSize; }
+    for (const InodeId ino : files) {
+        const HandleId file = reader.open(ino, 0)->handle;
+        const Nanos opened_at = cluster.now();
+        if (used > 0) REQUIRE(reader.read(file, 0, used).is_ok());
+        if (cluster.now() != opened_at) ++waits;
+        REQUIRE(reader.close(file).is_ok());
+        cluster.run_for(5 * kMillisecond);
+    }
+    // The first two files are not predicted, and get the window of their handles.
+    const uint64_t unearned = kFirstCredit + (used > 0 ? 2 * kSize : 0);
+    CHECK(fetched <= std::min(unearned + 3 * kFiles * used, kFiles * kSize));
+    if (used == kSize) CHECK(waits == 2);
 }
 
 TEST_CASE("read-ahead: the window survives reordered reads, but not skipped ones") {
