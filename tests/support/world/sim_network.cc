@@ -250,21 +250,27 @@ void SimNetwork::send(const SidePtr& from, const SidePtr& to, Frame frame, uint6
 void SimNetwork::deliver(const SidePtr& to, Nanos when, Frame frame, uint64_t bytes) {
     to->waiting_bytes += bytes;
     world_.at(when, [this, to, frame = std::move(frame), bytes]() mutable {
-        if (interface_rate_ == 0 && to->queued.empty()) return arrive(to, std::move(frame), bytes);
+        const bool is_limited = interface_rate_ != 0 || !own_rates_.empty();
+        if (!is_limited && to->queued.empty()) return arrive(to, std::move(frame), bytes);
         to->queued.emplace_back(std::move(frame), bytes);
         if (to->queued.size() == 1) transmit(to);
     });
+}
+
+Nanos SimNetwork::transmit_time(ProcessId process, uint64_t bytes) const {
+    const auto own = own_rates_.find(process);
+    const uint64_t rate = own == own_rates_.end() ? interface_rate_ : own->second;
+    return static_cast<Nanos>(rate != 0 ? bytes * kSecond / rate : 0);
 }
 
 // One burst of a link at a time, so that the links of an interface take turns.
 void SimNetwork::transmit(const SidePtr& to) {
     constexpr uint64_t kBurstBytes = 16 << 10;
     const uint64_t burst = std::min(kBurstBytes, to->queued.front().second - to->transmitted);
-    const auto time = static_cast<Nanos>(interface_rate_ ? burst * kSecond / interface_rate_ : 0);
     Nanos& sent = interfaces_[to->other_process].sends_until;
     Nanos& received = interfaces_[to->process].receives_until;
-    sent = std::max(sent, world_.now()) + time;
-    received = std::max(received, world_.now()) + time;
+    sent = std::max(sent, world_.now()) + transmit_time(to->other_process, burst);
+    received = std::max(received, world_.now()) + transmit_time(to->process, burst);
     world_.at(std::max(sent, received), [this, to, burst] {
         if (to->closed) return to->queued.clear();
         to->transmitted += burst;

@@ -76,6 +76,10 @@ public:
     // Gives each process an interface of this rate in each direction, which its links share
     // equally. Frames queue when it is saturated.
     void limit_interfaces(uint64_t bytes_per_second) { interface_rate_ = bytes_per_second; }
+    // The same for one process. The others keep their rate, or have no limit.
+    void limit_interface(ProcessId process, uint64_t bytes_per_second) {
+        own_rates_[process] = bytes_per_second;
+    }
     void heal();
     // Ends all links between two processes, or all of one.
     void reset_links(ProcessId a, ProcessId b);
@@ -98,6 +102,7 @@ private:
                   const std::optional<auth::Pass>& pass,
                   const std::string& from);
     Nanos latency();
+    Nanos transmit_time(ProcessId process, uint64_t bytes) const;
     Nanos slowness(ProcessId from, ProcessId to) const;
     bool passes(const Side& to, uint64_t bytes) const;
     void resume(ProcessId from, ProcessId to);
@@ -133,6 +138,7 @@ private:
         Nanos receives_until = 0;
     };
     std::map<ProcessId, Interface> interfaces_;
+    std::map<ProcessId, uint64_t> own_rates_;
     uint64_t interface_rate_ = 0;  // 0: unlimited
     uint64_t fired_ = 0;
     uint64_t frames_ = 0;
