@@ -86,6 +86,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       options_(std::move(options)),
       cache_budget_(std::make_shared<CacheBudget>(options_.cache_limit)),
       lanes_(loop, transport),
+      express_lanes_(loop, transport),
       inodes_(cache_budget_, metadata_budget_, options_.on_loss),
       meta_(loop, way_, prng.fork("meta"), options_, meta_events()),
       chunks_(loop, way_, prng.fork("chunk"), chunk_events()),
@@ -208,7 +209,7 @@ MetaEvents Mount::meta_events() {
         known_names_.log().lose_session();
         reader.resume();
     };
-    on.on_group = [this](uint32_t group) { way_.set_group(group); };
+    on.on_group = [this](uint32_t id) { way_.set_group(id), express_way_.set_group(id); };
     on.on_node = [this](const wire::NodeAddressT& node) { chunks_.learn_node(node); };
     on.wait_for_log = std::bind_front(&Mount::wait_for_log, this);
     on.on_quota = [this](const auto& reply) { quotas_.learn(reply), loans_.learn(reply); };
@@ -365,6 +366,7 @@ void Mount::on_recall(const wire::RecallT& recall) {
 
 ChunkEvents Mount::chunk_events() {
     ChunkEvents on;
+    on.express_transport = &express_way_;
     on.hello = [this] { return meta_.hello(); };
     on.writer = [this] { return meta_.writer(); };
     on.reads_settled = [this](InodeId ino) {

@@ -97,6 +97,8 @@ private:
     MetadataBudget metadata_budget_{loop_, options_.metadata_cache_limit};
     Lanes lanes_;
     LaneTransport way_{lanes_, 0};  // of the volume, once group 0 has named it
+    Lanes express_lanes_;           // in the same trunk, a lane would overtake nothing
+    LaneTransport express_way_{express_lanes_, 0};
     Inodes inodes_;
     MetaClient meta_;
     ChunkClient chunks_;

@@ -83,7 +83,7 @@ void open_checked(
     };
     const bool writes = (flags & OpenMode::kAccess) != 0;
     writes ? mount.lost_locks.after_late_close(caller.pid, std::move(open)) : open();
-    if ((flags & (OpenMode::kAccess | OpenMode::kDirect)) == 0) mount.prefetch.opened(ino);
+    if ((flags & (OpenMode::kAccess | OpenMode::kDirect)) == 0) mount.prefetch.opened(caller, ino);
 }
 
 wire::MakeT make_of(InodeId parent, std::string name, uint32_t mode) {

@@ -37,7 +37,8 @@ bool Flusher::write_early(const InodePtr& inode, const WriteBuffer::Piece& piece
         if (allocation.spare() == spare) return allocation.spare_written({piece, reached});
         finish_early_write(inode, spare, {piece, reached});
     };
-    chunks_.write(inode->ino, spare, piece.offset, piece.data, answered);
+    chunks_.write(
+        {inode->ino, inode->opens.writing_user()}, spare, piece.offset, piece.data, answered);
     return true;
 }
 

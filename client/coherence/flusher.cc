@@ -110,7 +110,7 @@ uint64_t Flusher::write_back(const InodePtr& inode, T op, MetaDone done) {
 WriteBackFacts Flusher::facts_of(const Inode& inode) const {
     WriteBackFacts facts = inode.write_back_facts();
     facts.leases_count = meta_.lease_valid();
-    facts.memory_is_short = !room_waiters_.empty();
+    facts.memory_is_short = shares_.has_waiters();
     facts.now = loop_.now();
     return facts;
 }
@@ -175,7 +175,7 @@ void Flusher::send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece)
         if (!inode->unwritten.allocation.under_way()) allocate(inode);
         return;
     }
-    chunks_.write(inode->ino,
+    chunks_.write({inode->ino, inode->opens.writing_user()},
                   chunk,
                   piece.offset % kChunkSize,
                   piece.data,
@@ -522,8 +522,9 @@ void Flusher::borrow_from(CacheBudget& cache) {
 }
 
 void Flusher::account(const InodePtr& inode) {
-    const Unwritten::Charge growth =
-        inode->unwritten.recharge(PageBatches::charged_memory(*inode), loop_.now());
+    const uint64_t memory = PageBatches::charged_memory(*inode);
+    const Unwritten::Charge growth = inode->unwritten.recharge(memory, loop_.now());
+    shares_.charge(inode.get(), inode->opens.writing_user(), memory);
     dirty_bytes_ += growth.buffer;
     tail_bytes_ += growth.tail;
     if (inode->dirty()) changed_.insert(inode->ino);
@@ -533,11 +534,7 @@ void Flusher::account(const InodePtr& inode) {
 }
 
 void Flusher::wake_room_waiters() {
-    while (!room_waiters_.empty() && !full()) {
-        Task task = std::move(room_waiters_.front());
-        room_waiters_.pop_front();
-        task();
-    }
+    while (const Task write = shares_.take_next(free_bytes(), loop_.now())) write();
 }
 
 void Flusher::give_up(const InodePtr& inode, const Status& why) {
@@ -557,8 +554,8 @@ std::vector<InodePtr> Flusher::unwritten_files() {
     return files;
 }
 
-void Flusher::wait_for_room(Task task) {
-    room_waiters_.push_back(std::move(task));
+void Flusher::wait_for_room(uint32_t user, Task task) {
+    shares_.wait(user, std::move(task));
     for (const InodePtr& inode : unwritten_files()) {
         const Unwritten& changes = inode->unwritten;
         const bool takes_room =

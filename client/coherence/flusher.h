@@ -11,7 +11,6 @@
 // single-thread: the loop.
 #pragma once
 
-#include <deque>
 #include <functional>
 #include <map>
 #include <set>
@@ -21,6 +20,7 @@
 #include "client/inode/commit.h"
 #include "client/inode/inodes.h"
 #include "client/inode/spare_pool.h"
+#include "client/inode/write_shares.h"
 #include "client/names/known_names.h"
 #include "client/rpc/chunk_client.h"
 #include "client/rpc/meta_client.h"
@@ -69,7 +69,8 @@ public:
         return dirty_bytes_ >= dirty_limit_ + borrowable_ || tail_bytes_ >= 2 * dirty_limit_ ||
                meta_.recorder().is_full();
     }
-    void wait_for_room(Task task);
+    bool has_room_for(uint32_t user) { return shares_.ask(user, free_bytes(), loop_.now()); }
+    void wait_for_room(uint32_t user, Task task);
     // After a write. The journal also keeps bytes that were overwritten here or at the chunkds.
     void bound_journal(const InodePtr& inode);
     void settle_committed(const InodePtr& inode);  // after a commit of a crashed client
@@ -114,6 +115,7 @@ private:
     void take_back(const InodePtr& inode);
     void settle(const InodePtr& inode, uint64_t change);
     void finish_jobs(const InodePtr& inode, uint64_t done);
+    uint64_t free_bytes() const { return full() ? 0 : dirty_limit_ + borrowable_ - dirty_bytes_; }
     void wake_room_waiters();
     std::vector<InodePtr> unwritten_files();
     void borrow_from(CacheBudget& cache);
@@ -134,7 +136,7 @@ private:
     Errc last_failure_ = Errc::ok;
     std::map<std::pair<InodeId, Errc>, Nanos> failures_logged_;  // in the last minute
     std::set<InodeId> changed_;  // all files with unwritten changes, and some that had any
-    std::deque<Task> room_waiters_;
+    WriteShares shares_;
     SparePool spares_;
     PageBatches batches_;
 };

@@ -61,8 +61,9 @@ void PageBatches::read_base(const InodePtr& inode, DataRange span) {
     const auto done = [=, this](const Result<Buffer>& bytes) {
         loop_.post([=] { finish(bytes); });
     };
+    const Origin origin{inode->ino, inode->opens.writing_user()};
     if (const auto chunk = layout.chunks.find(0); chunk != layout.chunks.end())
-        return chunks_.read(inode->ino, chunk->second, span.offset, span.length, done, is_current);
+        return chunks_.read(origin, chunk->second, span.offset, span.length, done, is_current);
     Buffer hole = Buffer::allocate(span.length);
     std::memset(hole.mutable_data(), 0, span.length);
     done(hole);

@@ -163,6 +163,8 @@ struct Handle {
     std::optional<Listing> listing;                    // directories
     std::optional<std::vector<Task>> awaiting_reopen;  // reads of a view's file, in a successor
 
+    // The one whose turn a transfer takes: the opener, because the kernel's requests name others.
+    uint32_t user(const Caller& caller) const { return author.value_or(caller.author).uid; }
     bool may_map() const { return (flags & OpenMode::kAccess) == 2; }  // and store
     bool may_output() const { return (flags & (OpenMode::kAccess | OpenMode::kAppend)) == 1; }
     bool executes() const { return (flags & OpenMode::kExecute) != 0; }

@@ -79,7 +79,10 @@ public:
     void handle_closed(const HandleKind& kind);
     void writer_became_cached() { --direct_writers_; }
     void writer_descriptor_closed() { may_be_closed_ = true; }
-    void data_written() { may_be_closed_ = false; }
+    void data_written(uint32_t user) {
+        may_be_closed_ = false;
+        writing_user_ = user;
+    }
     void data_read() { was_read_ = true; }
     void operation_began() { ++operations_; }  // it keeps the file open
     void operation_ended() { --operations_; }
@@ -141,6 +144,7 @@ public:
     bool has_yielding_writer() const { return has_yielding_writer_; }
     bool is_new() const { return is_new_; }  // created here, and its writers are still open
     bool was_read() const { return was_read_; }
+    uint32_t writing_user() const { return writing_user_; }  // the last; write-back counts for it
     // Since the last write. The kernel reports the last close of a handle late.
     bool may_be_closed() const { return may_be_closed_; }
     // It was opened for appending twice in a row, as a log is for each line.
@@ -169,6 +173,7 @@ private:
     bool awaits_log_ = false;
     bool must_release_ = false;  // without a delay; the next open ends this
 
+    uint32_t writing_user_ = 0;
     bool is_new_ = false;
     bool was_read_ = false;
     bool may_be_closed_ = false;

@@ -107,7 +107,8 @@ uint64_t ReadCache::fair_share(const ReaderId& reader) const {
     constexpr uint64_t kMinShare = 4 * kReadAheadMin;
     const auto own = streams_.find(reader);
     const uint64_t limit = budget_->usable();
-    uint64_t streams = 1;
+    uint64_t streams = 1, of_user = 1;
+    std::vector<uint32_t> other_users;
     uint64_t left = limit;
     auto next = budget_->by_use_.rbegin();
     for (uint64_t seen = 1; next != budget_->by_use_.rend() && seen < limit / kMinShare; ++seen) {
@@ -117,8 +118,15 @@ uint64_t ReadCache::fair_share(const ReaderId& reader) const {
         if (other.segments.rbegin()->second->end() <= other.read_to + kReadAheadMin) continue;
         ++streams;
         left -= std::min(left, other.bytes);
+        if (other.user == user_) {
+            ++of_user;
+        } else if (std::ranges::find(other_users, other.user) == other_users.end()) {
+            other_users.push_back(other.user);
+        }
     }
-    return std::min(limit / streams, std::max(left / (streams > 1 ? 2 : 1), kMinShare));
+    const uint64_t equal =
+        std::max(limit / (1 + other_users.size()) / of_user, std::min(limit / streams, kMinShare));
+    return std::min(equal, std::max(left / (streams > 1 ? 2 : 1), kMinShare));
 }
 
 void ReadCache::charge(Entry& entry, const ReaderId& reader) {
@@ -126,6 +134,7 @@ void ReadCache::charge(Entry& entry, const ReaderId& reader) {
     if (stream.segments.empty()) {
         stream.cache = this;
         stream.reader = reader;
+        stream.user = user_;
         stream.place = budget_->by_use_.insert(budget_->by_use_.end(), &stream);
     }
     stream.segments.emplace(entry.segment->offset, entry.segment.get());

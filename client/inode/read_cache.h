@@ -8,7 +8,7 @@
 //
 // Any reader may use any segment, but each segment is charged to one reader's *stream*. Streams
 // share the budget and drop only their own segments, so readers of one file do not disturb each
-// other.
+// other. The budget is divided by user first, and then by stream.
 // Segments never cross chunks. Pure; guarded by its owner.
 #pragma once
 
@@ -58,6 +58,7 @@ struct ReadStream {
     ReaderId reader;
     std::map<uint64_t, Segment*> segments;
     std::list<ReadStream*>::iterator place;  // in the budget
+    uint32_t user = 0;
     uint64_t bytes = 0;
     uint64_t read_to = 0;
     uint64_t last_use = 0;  // the budget's fetched_ at that time
@@ -92,6 +93,10 @@ public:
     ReadCache(const ReadCache&) = delete;
     ReadCache& operator=(const ReadCache&) = delete;
 
+    // On whose behalf the following calls are made.
+    void set_user(uint32_t user) { user_ = user; }
+    uint32_t user() const { return user_; }
+
     // The segment that covers `offset`, if any.
     std::shared_ptr<Segment> find(uint64_t offset) const;
     // As find(). The reader takes the segment over if its owner has passed it or is gone.
@@ -104,7 +109,7 @@ public:
     void drop_before(uint64_t offset, const ReaderId& reader = {});
     void clear();
     void note_read(uint64_t end, const ReaderId& reader = {});
-    // The reader's part of the budget: at most an equal share among the active streams.
+    // The reader's part of the budget: at most an equal share among its user's active streams.
     // Readers that stay within it do not evict each other's unread data.
     uint64_t fair_share(const ReaderId& reader = {}) const;
     uint64_t bytes() const { return bytes_; }
@@ -125,6 +130,7 @@ private:
     std::map<uint64_t, Entry> segments_;
     std::map<ReaderId, ReadStream, std::owner_less<>> streams_;
     uint64_t bytes_ = 0;
+    uint32_t user_ = 0;
 };
 
 }  // namespace lumeofs::client

@@ -100,7 +100,7 @@ void DirectoryPrefetch::evict(uint64_t bytes) {
 
 // --- opens
 
-void DirectoryPrefetch::opened(InodeId ino) {
+void DirectoryPrefetch::opened(const Caller& caller, InodeId ino) {
     const InodePtr inode = inodes_.find(ino);
     const bool is_first = inode && (std::exchange(inode->opened_ahead, false) || !inode->held);
     File* file = listed_.find(ino);
@@ -110,7 +110,7 @@ void DirectoryPrefetch::opened(InodeId ino) {
     if (directory.first_opens < kOpensPerBatchEarned) directory.next_in_batch = file->position;
     const std::vector<InodeId> predicted = predict(directory, *file);
     if (is_first && ++directory.first_opens % kOpensPerBatchEarned == 0) open_batch(directory);
-    for (const InodeId next : predicted) fetch(next);
+    for (const InodeId next : predicted) fetch(next, caller.author.uid);
 }
 
 bool DirectoryPrefetch::is_small(InodeId ino) const {
@@ -152,11 +152,11 @@ std::vector<InodeId> DirectoryPrefetch::predict(Directory& directory, File& open
     return predicted;
 }
 
-void DirectoryPrefetch::fetch(InodeId ino) {
+void DirectoryPrefetch::fetch(InodeId ino, uint32_t user) {
     const InodePtr known = inodes_.find(ino);
     if (!is_small(ino) || (known && !known->opened_ahead)) return;
     files_.open(
-        {}, ino, OpenMode::kDirect | OpenMode::kInternal, [this](const Result<Opened>& file) {
+        {}, ino, OpenMode::kDirect | OpenMode::kInternal, [this, user](const Result<Opened>& file) {
             if (!file) return;
             const InodePtr inode = inodes_.handle(file->handle)->inode;
             const File* listed = listed_.find(inode->ino);
@@ -164,18 +164,19 @@ void DirectoryPrefetch::fetch(InodeId ino) {
             if (!inode->opens.is_cacheable()) credit_ = 0;  // this leader shares no read leases
             if (inode->lease.mode() == wire::LeaseMode::read && !inode->held->small() &&
                 !inode->retained.is_current())
-                fetch_data(inode);
+                fetch_data(inode, user);
             files_.release(file->handle);
         });
 }
 
-void DirectoryPrefetch::fetch_data(const InodePtr& inode) {
+void DirectoryPrefetch::fetch_data(const InodePtr& inode, uint32_t user) {
     const uint64_t bytes = std::min(inode->held->size, kPrefetchedBytesMax);
     if (bytes > data_credit_bytes_) {
         if (File* file = listed_.find(inode->ino)) file->lacked_credit = true;
         return;
     }
     data_credit_bytes_ -= bytes;
+    inode->held->cache.set_user(user);
     reader_.prefetch(inode, 0, bytes);
 }
 

@@ -31,7 +31,7 @@ public:
 
     // The result records a page of a listing and passes it on.
     Done<DirPage> listing(InodeId dir, Done<DirPage> done);
-    void opened(InodeId ino);  // by a program, for reading
+    void opened(const Caller& caller, InodeId ino);  // by a program, for reading
 
 private:
     enum class Use : uint8_t { none, prefetched, opened };
@@ -60,8 +60,8 @@ private:
     bool is_small(InodeId ino) const;
     void open_batch(Directory& directory);
     std::vector<InodeId> predict(Directory& directory, File& opened);
-    void fetch(InodeId ino);
-    void fetch_data(const InodePtr& inode);
+    void fetch(InodeId ino, uint32_t user);
+    void fetch_data(const InodePtr& inode, uint32_t user);
     void note_read(Handle& handle, uint64_t bytes);
 
     KnownNames& names_;

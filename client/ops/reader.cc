@@ -97,6 +97,7 @@ void Reader::read(const Caller& caller,
                   Done<ReadData> done) {
     file->inode->opens.data_read();
     leases_.note_read(*file->inode);
+    on_read(*file, range.length);
     attempt(std::make_shared<Read>(Read{caller, file, range, std::move(done)}));
 }
 
@@ -149,6 +150,7 @@ void Reader::read_leased(const ReadPtr& read, Done<ReadData> done) {
         };
         return need_layout(read->caller, inode, {offset, size}, keep_open(inode, retry));
     }
+    held.cache.set_user(read->file->user(read->caller));
     const uint64_t share = held.cache.fair_share(read->file);
     read->file->read_ahead.note_serial(inode->serial);
     const bool is_sequential = read->file->read_ahead.on_read({offset, size}, window_max_, share);
@@ -270,6 +272,7 @@ void Reader::read_chunks(Read& read,
                 parts->add(at, zeros(span.length));
             } else {
                 read_chunk({inode,
+                            read.file->user(read.caller),
                             chunk->second,
                             {at, span.length},
                             [parts, at](Result<Buffer> data) { parts->add(at, std::move(data)); },
@@ -338,6 +341,7 @@ void Reader::prefetch(const InodePtr& inode, uint64_t from, uint64_t to, const R
         }
         auto segment = held.cache.add(from, end - from, reader);
         read_chunk({inode,
+                    held.cache.user(),
                     chunk->second,
                     {from, end - from},
                     [segment](Result<Buffer> data) { segment->fill(std::move(data)); },
@@ -381,7 +385,7 @@ void Reader::read_chunk(ChunkRead read) {
 }
 
 void Reader::ask_chunkds(ChunkRead read) {
-    chunks_.read(read.inode->ino,
+    chunks_.read({read.inode->ino, read.user},
                  std::move(read.chunk),
                  read.range.offset % kChunkSize,
                  read.range.length,

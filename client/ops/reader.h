@@ -22,6 +22,7 @@ public:
     // As the arguments of ChunkClient::read.
     struct ChunkRead {
         InodePtr inode;
+        uint32_t user = 0;
         ChunkPtr chunk;
         DataRange range;  // of the file
         Done<Buffer> done;
@@ -44,6 +45,8 @@ public:
     void read_chunk(ChunkRead read);
     DiskCache* disk_cache() const { return disk_cache_.get(); }  // null: there is none
     std::optional<CacheKey> key_at(const Inode& inode, uint64_t offset) const;
+
+    std::function<void(Handle&, uint64_t bytes)> on_read;  // that a program asks for
 
 private:
     struct Read;   // one read, over all its attempts

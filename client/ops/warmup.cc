@@ -34,7 +34,8 @@ void fetch_gaps(Reader& reader,
         for (const Span& span :
              split_spans(chunk_start + gap.offset, gap.length, Slab::kRecordMax)) {
             ++progress->left;
-            reader.read_chunk({inode, chunk, {span.file_offset(), span.length}, ended, is_wanted});
+            reader.read_chunk(
+                {inode, caller.uid, chunk, {span.file_offset(), span.length}, ended, is_wanted});
         }
     }
     ended(Buffer());

@@ -86,8 +86,8 @@ void Writer::write(const Caller& caller,
         return write_through(caller, file, job, done);
     }
     if (!job.at_end && too_large(job.offset, job.data)) return done(Errc::fbig);
-    if (flusher_.full()) {
-        return flusher_.wait_for_room([=, this] { write(caller, file, job, done); });
+    if (const uint32_t user = file->user(caller); !flusher_.has_room_for(user)) {
+        return flusher_.wait_for_room(user, [=, this] { write(caller, file, job, done); });
     }
     const ChunkSpan span =
         job.at_end ? ChunkSpan{} : ChunkSpan::of_bytes(job.offset, job.data.size());
@@ -170,7 +170,7 @@ void Writer::accept(const Caller& caller,
     has_begun(caller.fate);
     inode->note_writer(job.way == Way::of_page ? 0 : caller.pid, file->owner);
     held.written_by(caller);
-    inode->opens.data_written();
+    inode->opens.data_written(file->user(caller));
     if (job.way != Way::of_page && !inode->pages.is_covered())
         inode->retained.written({offset, size}, held.size);
     const Buffer data =

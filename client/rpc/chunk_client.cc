@@ -96,11 +96,7 @@ void ChunkClient::stop() {
     reads_.clear();
     reports_.clear();
     renewals_.clear();
-    for (auto& [id, node] : nodes_) {
-        node.connector->stop();
-        node.reads.clear();
-        node.writes.clear();
-    }
+    for (auto& [id, node] : nodes_) node.connections->stop();
 }
 
 void ChunkClient::later(Nanos wait, Task task) {
@@ -112,17 +108,13 @@ void ChunkClient::later(Nanos wait, Task task) {
 void ChunkClient::learn_node(const wire::NodeAddressT& address) {
     if (address.role != static_cast<uint8_t>(Role::chunkd) || address.address.empty()) return;
     transport_.learn(address.address, Role::chunkd);
-    Node& node = nodes_.try_emplace(address.node, loop_).first->second;
-    if (events_.is_local && (!node.connector || node.connector->address() != address.address))
-        node.is_local = events_.is_local(address.address);
+    Node& node = nodes_[address.node];
+    const bool is_new = !node.connections || node.connections->address() != address.address;
+    if (events_.is_local && is_new) node.is_local = events_.is_local(address.address);
     if (!address.zone.empty()) node.zone = address.zone;
     if (node.is_local && events_.zone.empty()) events_.zone = node.zone;
-    if (node.connector) {
-        if (node.connector->address() == address.address) return;
-        node.connector->set_address(address.address);
-        node.connector->reconnect();
-        return;
-    }
+    if (!is_new) return;
+    if (node.connections) return node.connections->move_to(address.address);
     const uint64_t id = address.node;
     ConnectorOptions how;
     how.address = address.address;
@@ -132,9 +124,9 @@ void ChunkClient::learn_node(const wire::NodeAddressT& address) {
     ConnectorEvents on;
     on.on_down = [this, id](const Status&) { link_failed(id); };
     on.on_failure = [this, id](const Status&) { link_failed(id); };
-    node.connector = std::make_unique<Connector>(
-        loop_, transport_, prng_.fork(address.address), std::move(how), std::move(on));
-    node.connector->start_asleep();
+    Transport& express = events_.express_transport ? *events_.express_transport : transport_;
+    node.connections = std::make_unique<ChunkConnections>(
+        loop_, transport_, express, prng_.fork(address.address), std::move(how), std::move(on));
 }
 
 void ChunkClient::link_failed(uint64_t id) {
@@ -143,10 +135,16 @@ void ChunkClient::link_failed(uint64_t id) {
     node.avoid_until = loop_.now() + kSecond;
 }
 
-void ChunkClient::call(
-    uint64_t id, uint16_t method, Bytes body, Buffer payload, Nanos timeout, Reply reply) {
+void ChunkClient::call(ChunkConnection& connection, Transfer request) {
     ++requests_sent_;
-    auto answered = lifetime_.guard([reply](RpcReply got) {
+    auto answered = [this,
+                     &connection,
+                     user = request.user,
+                     bytes = request.bytes(),
+                     reply = std::move(request.reply)](RpcReply got) {
+        connection.outstanding.remove(user, bytes);
+        if (got.status.code() == Errc::timeout || got.status.code() == Errc::disconnected)
+            connection.unanswered_at = loop_.now();
         wire::ChunkReplyT decoded;
         Status status = got.status;
         if (!got.body.empty()) {
@@ -163,35 +161,41 @@ void ChunkClient::call(
             status = Status(Errc::corrupt, "empty answer");
         }
         reply(status, std::move(decoded), std::move(got.payload));
-    });
-    auto it = nodes_.find(id);
-    if (it == nodes_.end()) {
-        return later(0, [answered] {
-            answered(
-                RpcReply{Status(Errc::disconnected, "no address of this chunkd is known"), {}, {}});
-        });
-    }
-    it->second.connector->call(
-        method, std::move(body), std::move(payload), timeout, std::move(answered));
+    };
+    connection.connector.call(request.method,
+                              std::move(request.body),
+                              std::move(request.payload),
+                              kRpcTimeout,
+                              lifetime_.guard(std::move(answered)));
 }
 
 void ChunkClient::transfer(uint64_t id, uint64_t chunk, Transfer request) {
     const auto node = nodes_.find(id);
-    const uint64_t bytes = request.payload.size() + request.reply_bytes;
-    if (node == nodes_.end() || bytes <= FlowWindow::kSmallBytes) {
-        return call(id,
-                    request.method,
-                    std::move(request.body),
-                    std::move(request.payload),
-                    kRpcTimeout,
-                    std::move(request.reply));
+    if (node == nodes_.end()) {
+        return later(0, [reply = std::move(request.reply)] {
+            reply(Status(Errc::disconnected, "no address of this chunkd is known"), {}, {});
+        });
     }
-    FlowWindow& window = request.payload.empty() ? node->second.reads : node->second.writes;
+    const uint64_t bytes = request.bytes();
+    ChunkConnection& connection = node->second.connections->choose(request.user, bytes);
+    connection.outstanding.add(request.user, bytes);
+    if (bytes <= FlowWindow::kSmallBytes) return call(connection, std::move(request));
+    FlowWindow& window = request.payload.empty() ? connection.reads : connection.writes;
     DiskWaits& waits = request.payload.empty() ? read_waits_ : write_waits_;
     const auto queued = std::make_shared<Transfer>(std::move(request));
-    const auto start = [=, this, &window, &waits](FlowWindow::Ticket ticket) {
-        if (!queued->needed()) return false;
-        auto answered = [=, this, &window, &waits, sent = loop_.now()](
+    const auto start = [=, this, &connection, &window, &waits](FlowWindow::Ticket ticket) {
+        if (!queued->needed()) {
+            connection.outstanding.remove(queued->user, bytes);
+            return false;
+        }
+        Transfer leaving = std::move(*queued);
+        leaving.reply = [=,
+                         this,
+                         &window,
+                         &waits,
+                         sent = loop_.now(),
+                         is_write = leaving.reply_bytes == 0,
+                         done = std::move(leaving.reply)](
                             const Status& status, wire::ChunkReplyT reply, Buffer data) {
             if (status.is_ok() && reply.disks > 0) {
                 waits.note(loop_.now(), bytes, loop_.now() - sent, reply.service_us * kMicrosecond);
@@ -199,31 +203,26 @@ void ChunkClient::transfer(uint64_t id, uint64_t chunk, Transfer request) {
             }
             // A server's only disk may hold its metadata too, and keeps the short queue.
             window.finish(
-                ticket,
-                status,
-                queued->reply_bytes == 0 && reply.disks > 1 && disk_limited_write_rate() > 0);
-            queued->reply(status, std::move(reply), std::move(data));
+                ticket, status, is_write && reply.disks > 1 && disk_limited_write_rate() > 0);
+            done(status, std::move(reply), std::move(data));
         };
-        call(id,
-             queued->method,
-             std::move(queued->body),
-             std::move(queued->payload),
-             kRpcTimeout,
-             std::move(answered));
+        call(connection, std::move(leaving));
         return true;
     };
-    const auto fail = [this, queued](const Status& why) {
+    const auto fail = [=, this, &connection](const Status& why) {
+        connection.outstanding.remove(queued->user, bytes);
         later(0, [queued, why] { queued->reply(why, {}, {}); });
     };
-    window.submit({chunk, bytes, start, fail});
+    window.submit({chunk, bytes, start, fail, queued->user});
 }
 
 // --- writes
 
 void ChunkClient::write(
-    InodeId ino, ChunkPtr chunk, uint64_t offset, Buffer data, Done<WriteName> done) {
+    Origin origin, ChunkPtr chunk, uint64_t offset, Buffer data, Done<WriteName> done) {
     Write write;
-    write.ino = ino;
+    write.ino = origin.ino;
+    write.user = origin.user;
     write.chunk = std::move(chunk);
     write.offset = offset;
     write.length = data.size();
@@ -323,7 +322,8 @@ void ChunkClient::send_write(uint64_t number) {
               [this, number, try_number = write.try_number] {
                   return writes_.contains(number) && writes_.at(number).try_number == try_number;
               },
-              answered});
+              answered,
+              write.user});
 }
 
 void ChunkClient::on_written(uint64_t number,
@@ -511,7 +511,7 @@ std::string ChunkClient::awaited_write(InodeId ino) const {
 
 std::string ChunkClient::awaited_read(InodeId ino) const {
     for (const auto& [serial, read] : reads_) {
-        if (read->ino != ino || !read->done) continue;
+        if (read->origin.ino != ino || !read->done) continue;
         const std::string chunk = "chunk " + std::to_string(read->chunk->grant.chunk);
         if (read->rounds > 0 || read->asked.empty()) return "any member of " + chunk + " to answer";
         return chunkd_name(NodeId{read->asked.back()}) + " to send " + chunk;

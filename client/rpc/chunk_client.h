@@ -7,7 +7,8 @@
 // come again there, and no write runs more than kWritesAhead ahead of it. A read goes to one
 // member (replica_choice.h); on failure, slowness or a bad checksum the next member is asked
 // at once; hedges (asking a second before the first has failed) stay under 5 % of the reads.
-// Large transfers pass a window for each chunkd and direction (flow_window.h).
+// Large transfers pass a window for each chunkd and direction (flow_window.h). One user's streams
+// do not hold up the few transfers of another (chunk_connections.h).
 // Checksums are made here and verified here: no byte is believed without. Final errors: nospc,
 // noent (the chunk is gone), no_session (writes only), and what a chunkd says of arguments. All
 // else is waited out; stop() drops what is left. single-thread: the loop.
@@ -23,14 +24,13 @@
 #include <vector>
 
 #include "client/base/types.h"
+#include "client/rpc/chunk_connections.h"
 #include "client/rpc/disk_waits.h"
-#include "client/rpc/flow_window.h"
 #include "client/rpc/replica_choice.h"
 #include "common/base/lifetime.h"
 #include "common/base/prng.h"
 #include "common/env/loop.h"
 #include "common/env/transport.h"
-#include "common/rpc/connector.h"
 #include "common/wire/messages.h"
 
 namespace lumeofs::client {
@@ -54,6 +54,14 @@ bool adopt_configuration(wire::ChunkGrantT& grant, const wire::ChunkGrantT& newe
 // it from each other.
 inline constexpr Nanos kHealPatience = 10 * kSecond;
 
+// On whose behalf data is transferred.
+struct Origin {
+    Origin(InodeId file = {}, uint32_t uid = 0) : ino(file), user(uid) {}
+
+    InodeId ino;
+    uint32_t user;  // on this host
+};
+
 struct ChunkEvents {
     std::function<Hello()> hello;
     std::function<uint64_t()> writer;  // the session's name at the chunkds
@@ -69,6 +77,7 @@ struct ChunkEvents {
     Nanos link_silence = 0;  // 0: links are kept
     std::string zone = {};   // this and the next: see ClientOptions
     std::function<bool(const std::string&)> is_local = {};
+    Transport* express_transport = nullptr;  // see ChunkConnections; null: the same one
 };
 
 class ChunkClient {
@@ -82,12 +91,12 @@ public:
     // Writes `data` at `offset` of the chunk. Requires: no other write of ours overlaps (asserted).
     // The result is how far the chunk has got with it: every member has all writes up to there.
     // conflict: the chunk was sealed or replaced meanwhile; Allocate gives the right again.
-    void write(InodeId ino, ChunkPtr chunk, uint64_t offset, Buffer data, Done<WriteName> done);
+    void write(Origin origin, ChunkPtr chunk, uint64_t offset, Buffer data, Done<WriteName> done);
     void zero(
         InodeId ino, ChunkPtr chunk, DataRange range, wire::WriteKind kind, Done<WriteName> done);
     // When all members have failed they are asked once more, as long as it is `wanted`.
     // One that is `cancelled` when its turn in the window comes ends with Errc::intr.
-    void read(InodeId ino,
+    void read(Origin origin,
               ChunkPtr chunk,
               uint64_t offset,
               uint64_t length,
@@ -129,12 +138,9 @@ public:
 
 private:
     struct Node {
-        explicit Node(Loop& loop) : reads(loop), writes(loop) {}
-        FlowWindow reads;
-        FlowWindow writes;
-        std::unique_ptr<Connector> connector;  // connects at the first use
-        Nanos avoid_until = 0;                 // reads prefer others
-        Nanos full_since = 0;  // it has said to all writes since that it has no room
+        std::unique_ptr<ChunkConnections> connections;
+        Nanos avoid_until = 0;  // reads prefer others
+        Nanos full_since = 0;   // it has said to all writes since that it has no room
         Nanos full_last = 0;
         Nanos link_failed_at = 0;
         uint64_t disks = 1;
@@ -143,6 +149,7 @@ private:
     };
     struct Write {
         InodeId ino;
+        uint32_t user = 0;
         ChunkPtr chunk;
         wire::WriteKind kind = wire::WriteKind::data;
         uint64_t offset = 0;
@@ -164,10 +171,6 @@ private:
     using ReadPtr = std::shared_ptr<Read>;
 
     using Reply = std::function<void(const Status&, wire::ChunkReplyT, Buffer)>;
-    void call(
-        uint64_t node, uint16_t method, Bytes body, Buffer payload, Nanos timeout, Reply reply);
-    // As call(), through the node's window. A request that is no longer `needed` when its turn
-    // comes is dropped without a reply.
     struct Transfer {
         uint16_t method = 0;
         Bytes body;
@@ -175,8 +178,14 @@ private:
         uint64_t reply_bytes = 0;
         std::function<bool()> needed;
         Reply reply;
+        uint32_t user = 0;
+
+        uint64_t bytes() const { return payload.size() + reply_bytes; }
     };
+    // A large request waits in a window. If it is no longer `needed` when its turn comes, it is
+    // dropped without a reply.
     void transfer(uint64_t node, uint64_t chunk, Transfer request);
+    void call(ChunkConnection& connection, Transfer request);
     void link_failed(uint64_t node);
 
     uint64_t add_write(Write write);
@@ -191,7 +200,7 @@ private:
     void retry_write(uint64_t number, Nanos wait);
     void finish_write(uint64_t number, Result<WriteName> result);
 
-    ReadPtr new_read(InodeId ino, ChunkPtr chunk, DataRange range, Done<Buffer> done);
+    ReadPtr new_read(Origin origin, ChunkPtr chunk, DataRange range, Done<Buffer> done);
     void start_read(const ReadPtr& read);
     void finish_read(const ReadPtr& read, Result<Buffer> result);
     void ask_next(const ReadPtr& read);

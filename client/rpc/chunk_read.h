@@ -17,7 +17,7 @@ struct ChunkClient::Read {
     explicit Read(Loop& loop) : slow(loop) {}
 
     uint64_t serial = 0;
-    InodeId ino;
+    Origin origin;
     ChunkPtr chunk;
     uint64_t offset = 0;
     uint64_t length = 0;

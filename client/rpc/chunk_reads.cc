@@ -37,7 +37,7 @@ bool ends_reading(const Status& of_metad) {
 
 }  // namespace
 
-void ChunkClient::read(InodeId ino,
+void ChunkClient::read(Origin origin,
                        ChunkPtr chunk,
                        uint64_t offset,
                        uint64_t length,
@@ -50,7 +50,7 @@ void ChunkClient::read(InodeId ino,
         const auto pad = [length, done = std::move(done)](const Result<Buffer>& bytes) {
             done(bytes ? padded(*bytes, length) : bytes);
         };
-        return read(ino,
+        return read(origin,
                     std::move(chunk),
                     offset,
                     valid_to - offset,
@@ -58,7 +58,7 @@ void ChunkClient::read(InodeId ino,
                     std::move(wanted),
                     std::move(cancelled));
     }
-    const ReadPtr read = new_read(ino, std::move(chunk), {offset, length}, std::move(done));
+    const ReadPtr read = new_read(origin, std::move(chunk), {offset, length}, std::move(done));
     read->wanted = std::move(wanted);
     read->cancelled = std::move(cancelled);
     start_read(read);
@@ -70,12 +70,12 @@ void ChunkClient::sums(InodeId ino, ChunkPtr chunk, DataRange range, Done<Buffer
     start_read(read);
 }
 
-ChunkClient::ReadPtr ChunkClient::new_read(InodeId ino,
+ChunkClient::ReadPtr ChunkClient::new_read(Origin origin,
                                            ChunkPtr chunk,
                                            DataRange range,
                                            Done<Buffer> done) {
     auto read = std::make_shared<Read>(loop_);
-    read->ino = ino;
+    read->origin = origin;
     read->chunk = std::move(chunk);
     read->offset = range.offset;
     read->length = range.length;
@@ -86,7 +86,7 @@ ChunkClient::ReadPtr ChunkClient::new_read(InodeId ino,
     const uint64_t mib = range.offset >> 20;
     const bool is_small = range.length <= FlowWindow::kSmallBytes;
     read->start = read->chunk->grant.chunk + (is_small ? mib / 4 : (3 * mib + mib / 16 % 3) / 16);
-    read->settled = events_.reads_settled(ino) && !read->chunk->grant.stripe;
+    read->settled = events_.reads_settled(origin.ino) && !read->chunk->grant.stripe;
     if (read->settled) read->start = 0;
     hedge_bytes_ = std::min(hedge_bytes_ + range.length / kHedgeShare, kHedgeBurstBytes);
     read->serial = ++read_count_;
@@ -213,7 +213,8 @@ void ChunkClient::ask(const ReadPtr& read, uint64_t node) {
               {},
               bytes,
               needed,
-              answered});
+              answered,
+              read->origin.user});
 }
 
 // A request that has not left yet changes its server at no cost.
@@ -221,7 +222,8 @@ bool ChunkClient::move_to_idle_member(const ReadPtr& read) {
     for (const uint64_t member : read->chunk->grant.members) {
         const auto node = nodes_.find(member);
         if (read->was_asked(member) || node == nodes_.end()) continue;
-        if (node->second.reads.is_full() || node->second.avoid_until > loop_.now()) continue;
+        if (node->second.connections->is_full_of_reads() || node->second.avoid_until > loop_.now())
+            continue;
         *read->request = Read::Request::withdrawn;
         read->asked.pop_back();
         --read->under_way;
@@ -252,9 +254,9 @@ void ChunkClient::on_slow(const ReadPtr& read) {
     const bool is_queued = *read->request == Read::Request::queued;
     if (is_queued && read->may_hedge && move_to_idle_member(read)) return;
     // Small reads have no window that bounds their queue, and are cheap to repeat.
-    const RpcPeer* peer =
-        read->length > FlowWindow::kSmallBytes ? node->second.connector->peer() : nullptr;
-    const Nanos silence = now - std::max(read->asked_at, peer ? peer->last_progress() : 0);
+    const Nanos progress =
+        read->length > FlowWindow::kSmallBytes ? node->second.connections->last_progress() : 0;
+    const Nanos silence = now - std::max(read->asked_at, progress);
     if (silence >= silence_limit()) {
         node->second.avoid_until = now + kAvoid;
         return ask_next(read);
@@ -307,10 +309,13 @@ void ChunkClient::on_read(const ReadPtr& read,
     // A chunkd with an old time or key refuses a new one, too: then another is asked.
     if (code == Errc::no_capability && !std::exchange(read->is_renewed, true)) {
         read->slow.stop();
-        return renew(
-            read->ino, read->chunk, read->offset + read->length, false, [=, this](auto told) {
-                if (read->done) told.is_ok() ? start_read(read) : finish_read(read, told);
-            });
+        return renew(read->origin.ino,
+                     read->chunk,
+                     read->offset + read->length,
+                     false,
+                     [=, this](auto told) {
+                         if (read->done) told.is_ok() ? start_read(read) : finish_read(read, told);
+                     });
     }
     if (reply.grant && adopt_configuration(read->chunk->grant, *reply.grant)) {
         ++read->rounds;
@@ -358,7 +363,7 @@ void ChunkClient::next_round(const ReadPtr& read, Errc why) {
     // If members send us to the primary, it is what we wait for.
     const bool sent_on = read->redirect != 0;
     const uint64_t first = read->asked.empty() ? 0 : read->asked.front();
-    report(read->ino, read->chunk, sent_on ? read->redirect : first, why, again);
+    report(read->origin.ino, read->chunk, sent_on ? read->redirect : first, why, again);
 }
 
 void ChunkClient::extents(InodeId ino,
@@ -386,39 +391,41 @@ void ChunkClient::ask_extents(InodeId ino,
     request.length = what.range.length;
     request.reserved_too = what.reserved_too;
     request.settled = events_.reads_settled(ino);
-    call(node,
-         static_cast<uint16_t>(Method::chunk_extents),
-         wire::encode<wire::ChunkExtents>(request),
-         {},
-         kRpcTimeout,
-         [this, ino, chunk, what, node, redirected, done = std::move(done)](
-             const Status& status, wire::ChunkReplyT reply, const Buffer&) mutable {
-             if (status.is_ok()) {
-                 std::vector<DataRange> ranges;
-                 for (const wire::Range& extent : reply.extents) {
-                     ranges.push_back({extent.offset(), extent.length()});
-                 }
-                 return done(std::move(ranges));
-             }
-             if (status.code() == Errc::nodata) return done(every_copy_lost(chunk->grant.chunk));
-             if (status.code() == Errc::nospc) return done(status);
-             // Only the primary may tell of undecided writes.
-             if (reply.redirect != 0 && !redirected) {
-                 return ask_extents(ino, chunk, reply.redirect, true, what, std::move(done));
-             }
-             auto again =
-                 [this, ino, chunk, what, done = std::move(done)](const Status& told) mutable {
-                     if (ends_reading(told)) return done(told);
-                     later(50 * kMillisecond,
-                           [=, this]() mutable { extents(ino, chunk, what, std::move(done)); });
-                 };
-             if (reply.grant && adopt_configuration(chunk->grant, *reply.grant)) {
-                 return again(ok_status());
-             }
-             if (status.code() == Errc::no_capability)
-                 return renew(ino, chunk, what.range.end(), false, std::move(again));
-             report(ino, chunk, node, status.code(), std::move(again));
-         });
+    auto answered = [this, ino, chunk, what, node, redirected, done = std::move(done)](
+                        const Status& status, wire::ChunkReplyT reply, const Buffer&) mutable {
+        if (status.is_ok()) {
+            std::vector<DataRange> ranges;
+            for (const wire::Range& extent : reply.extents) {
+                ranges.push_back({extent.offset(), extent.length()});
+            }
+            return done(std::move(ranges));
+        }
+        if (status.code() == Errc::nodata) return done(every_copy_lost(chunk->grant.chunk));
+        if (status.code() == Errc::nospc) return done(status);
+        // Only the primary may tell of undecided writes.
+        if (reply.redirect != 0 && !redirected) {
+            return ask_extents(ino, chunk, reply.redirect, true, what, std::move(done));
+        }
+        auto again = [this, ino, chunk, what, done = std::move(done)](const Status& told) mutable {
+            if (ends_reading(told)) return done(told);
+            later(50 * kMillisecond,
+                  [=, this]() mutable { extents(ino, chunk, what, std::move(done)); });
+        };
+        if (reply.grant && adopt_configuration(chunk->grant, *reply.grant)) {
+            return again(ok_status());
+        }
+        if (status.code() == Errc::no_capability)
+            return renew(ino, chunk, what.range.end(), false, std::move(again));
+        report(ino, chunk, node, status.code(), std::move(again));
+    };
+    transfer(node,
+             chunk->grant.chunk,
+             {static_cast<uint16_t>(Method::chunk_extents),
+              wire::encode<wire::ChunkExtents>(request),
+              {},
+              0,
+              {},
+              std::move(answered)});
 }
 
 }  // namespace lumeofs::client

@@ -20,16 +20,18 @@ void FlowWindow::submit(Transfer transfer) {
 std::list<FlowWindow::Transfer>::iterator FlowWindow::next_to_start() {
     const bool turn_lasts = turn_bytes_ < std::min(kTurnBytesMax, limit_ / 8);
     auto best = waiting_.end();
-    uint64_t least = UINT64_MAX;
+    using Load = std::pair<uint64_t, uint64_t>;  // bytes in flight of a user, and of a chunk
+    Load least{UINT64_MAX, UINT64_MAX};
     for (auto next = waiting_.begin(); next != waiting_.end(); ++next) {
         const bool has_turn = turn_lasts && next->chunk == turn_chunk_;
-        if (least == 0 && !has_turn) continue;
+        if (least.second == 0 && next->user == best->user && !has_turn) continue;
         const auto found = by_chunk_.find(next->chunk);
         const ChunkFlights sent = found == by_chunk_.end() ? ChunkFlights{} : found->second;
         if (sent.overtaken > 0 || (sent.bytes > 0 && is_full())) continue;
         if (has_turn) return next;
-        if (sent.bytes < least) best = next;
-        least = std::min(least, sent.bytes);
+        const Load load{by_user_.of(next->user), sent.bytes};
+        if (load < least) best = next;
+        least = std::min(least, load);
     }
     if (best != waiting_.end()) {
         turn_chunk_ = best->chunk;
@@ -43,7 +45,9 @@ void FlowWindow::start_waiting(bool stalled) {
         const auto next = next_to_start();
         if (next == waiting_.end()) break;
         if (next->start(++last_ticket_)) {
-            flights_[last_ticket_] = {next->chunk, next->bytes, delivered_, loop_.now()};
+            flights_[last_ticket_] = {
+                next->chunk, next->bytes, delivered_, loop_.now(), next->user};
+            by_user_.add(next->user, next->bytes);
             by_chunk_[next->chunk].bytes += next->bytes;
             counted_bytes_ += next->bytes;
             turn_bytes_ += next->bytes;
@@ -57,6 +61,7 @@ void FlowWindow::start_waiting(bool stalled) {
 void FlowWindow::finish(Ticket ticket, const Status& status, bool awaited_commits) {
     const Flight flight = flights_.extract(ticket).mapped();
     if (!flight.overtaken) counted_bytes_ -= flight.bytes;
+    by_user_.remove(flight.user, flight.bytes);
     ChunkFlights& of_chunk = by_chunk_.at(flight.chunk);
     if (flight.overtaken) --of_chunk.overtaken;
     of_chunk.bytes -= flight.bytes;
@@ -102,6 +107,7 @@ void FlowWindow::clear() {
     waiting_.clear();
     flights_.clear();
     by_chunk_.clear();
+    by_user_ = {};
     counted_bytes_ = 0;
     stall_timer_.stop();
 }

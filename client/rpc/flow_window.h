@@ -4,7 +4,8 @@
 // The window holds what the server delivers in its shortest recent latency plus kQueueTime. That
 // keeps link and disk busy, while the rest waits here, where it delays no other request and cannot
 // time out. Chunks may lie on different disks, so they take turns: the one with the least in flight
-// sends next, a few transfers in a row to save seeks.
+// sends next, a few transfers in a row to save seeks. Users come before chunks: the one with the
+// least in flight has the next turn, however many chunks the others use.
 //
 // A write on a busy disk waits for two group commits: the running one and its own. Each costs
 // several seeks, so the caller can allow kQueueTime for both. Such writes also finish far out of
@@ -21,6 +22,7 @@
 #include <list>
 #include <map>
 
+#include "client/base/user_bytes.h"
 #include "common/base/status.h"
 #include "common/env/loop.h"
 
@@ -41,6 +43,7 @@ public:
         // Sends it; finish() must follow from a later task. False: it is no longer needed.
         std::function<bool(Ticket)> start;
         std::function<void(const Status&)> fail;  // instead of start(); it must not reenter
+        uint32_t user = 0;
     };
 
     explicit FlowWindow(Loop& loop) : loop_(loop), stall_timer_(loop) {}
@@ -58,6 +61,7 @@ private:
         uint64_t bytes = 0;
         uint64_t delivered_before = 0;
         Nanos sent = 0;
+        uint32_t user = 0;
         bool overtaken = false;
     };
 
@@ -73,6 +77,7 @@ private:
         size_t overtaken = 0;
     };
     std::map<uint64_t, ChunkFlights> by_chunk_;  // of those that have any
+    UserBytes by_user_;                          // in flight
     uint64_t turn_chunk_ = 0;
     uint64_t turn_bytes_ = 0;  // sent in its turn
     Ticket last_ticket_ = 0;
