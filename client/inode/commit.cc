@@ -40,7 +40,7 @@ wire::NextWrites take_next_writes(Inode& inode) {
         inode.unwritten.allocation.under_way())
         return wire::NextWrites::unstated;
     // A time that a program has set would not show that the file has changed since (A5).
-    const bool advances_mtime = held.mtime_changed && !held.gathered.mtime;
+    const bool advances_mtime = held.mtime_changed && !held.gathered.mtime && !held.was_read;
     return next == wire::NextWrites::none || advances_mtime ? next : wire::NextWrites::unstated;
 }
 
@@ -91,7 +91,7 @@ Commit begin_size_commit(Inode& inode, uint64_t covered, Nanos now) {
     op.cut = cuts;
     op.next_writes = next;
     // A9. After an announcement, overwrites may overtake any later commit (A5).
-    op.appends = !held.wrote_below_end && !held.has_announced() &&
+    op.appends = !held.wrote_below_end && !held.announced && !held.is_announced_ahead() &&
                  next != wire::NextWrites::overwrites && !op.partial_lease;
     changes.chunks.put(&op, most);
     return commit;
@@ -124,12 +124,15 @@ void follow_next_writes(Inode& inode, const wire::MetaReplyT& reply) {
         case wire::NextWrites::overwrites:
             if (reply.attr) held.announced_ahead_at = reply.attr->version;
             // A reader here may be a backup, and reads this version without a recall.
-            held.mtime_committed &= inode.opens.handles() == inode.opens.writers();
+            held.mtime_committed &=
+                inode.opens.handles() == inode.opens.writers() && !held.was_read;
             break;
         case wire::NextWrites::none:
             held.grower = held.announced = false;
             held.announced_ahead_at = 0;
             held.has_ended_writes = true;
+            // A write that came during the commit may lie below the size that it has committed.
+            if (inode.dirty() && held.wrote_below_end) inode.unwritten.was_in_place();
             inode.void_data();  // with the grants that reach beyond the size
             break;
     }

@@ -93,6 +93,7 @@ struct Held {
 
     // A commit under this lease has set the mtime and version, and nobody has read the file since.
     bool mtime_committed = false;
+    bool was_read = false;         // a reader here has opened it since the last write
     bool announced = false;        // overwrites, under this lease
     bool wrote_below_end = false;  // also over bytes that were not committed yet
     // The version whose commit has announced overwrites before there were any; 0: there is none.
@@ -107,10 +108,10 @@ struct Held {
         return unknown_writer_at != 0 && unknown_writer_at == attr.version;
     }
     bool has_announced() const { return announced || announced_ahead_at != 0; }
-    bool may_overwrite() const {
-        return mtime_committed && has_announced() &&
-               (announced || announced_ahead_at == attr.version);
+    bool is_announced_ahead() const {
+        return announced_ahead_at != 0 && announced_ahead_at == attr.version;
     }
+    bool may_overwrite() const { return mtime_committed && (announced || is_announced_ahead()); }
     bool ends_with_commit() const { return grower || has_announced(); }
     SetAttrs requested;  // by this mount, while the answer is missing from `attr`
 
@@ -124,6 +125,7 @@ struct Held {
         changed(now_ns);
         mtime = FileTime::of(now_ns);
         mtime_changed = true;
+        was_read = false;
         gathered.mtime.reset();
         next_writes = wire::NextWrites::unstated;
     }

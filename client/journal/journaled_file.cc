@@ -104,7 +104,7 @@ wire::JournalFileT describe_file(const Inode& inode) {
     saved.last_chunk = inode.lease.span().last;
     saved.first_byte = inode.lease.first_byte();
     saved.is_shared = inode.lease.shared();
-    saved.is_announced = held.announced;
+    saved.is_announced = held.has_announced();
     saved.is_grower = held.grower;
     saved.last_change = inode.last_change();
     saved.committed = inode.unwritten.committed();

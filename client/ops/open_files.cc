@@ -210,7 +210,10 @@ void OpenFiles::add_handle(const InodePtr& inode,
     file->opener = caller.pid;
     file->writer = wants_write(flags);
     if (caller.has_exact_ids) file->owner = CopyOwner{caller.uid, caller.gid, file->may_map()};
-    if (!file->writer && inode->held) inode->held->mtime_committed = false;  // it may be a backup
+    if (!file->writer && inode->held) {  // it may be a backup
+        inode->held->mtime_committed = false;
+        inode->held->was_read = true;
+    }
     file->author = caller.author;
     if (file->writer) names_.kernel().forget_attr(inode->ino);  // a write may change its mode
     const bool alone = inode->lease.writes() && !inode->lease.shared();

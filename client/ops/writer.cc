@@ -303,8 +303,9 @@ void Writer::fsync(const Caller& caller, const HandlePtr& file, bool datasync, S
     if (!planted_bug("client.synced_file_is_output")) file->inode->unwritten.output_ended();
     meta_.recorder().file_changed(file->inode);
     // A database syncs the body of a new journal, and then updates its header.
-    if (Held* held = file->inode->held.get();
-        held && held->attr.size == 0 && file->inode->opens.is_new() && file->may_map())
+    if (Held* held = file->inode->held.get(); held && held->attr.size == 0 &&
+                                              file->inode->opens.is_new() && file->may_map() &&
+                                              (file->flags & OpenMode::kAppend) == 0)
         held->next_writes = wire::NextWrites::overwrites;
     flusher_.flush(file->inode, datasync, std::move(tell));
 }
