@@ -60,8 +60,10 @@ void FlowWindow::start_waiting(bool stalled) {
 
 void FlowWindow::finish(Ticket ticket, const Status& status, bool awaited_commits) {
     const Flight flight = flights_.extract(ticket).mapped();
-    if (!flight.overtaken) counted_bytes_ -= flight.bytes;
-    by_user_.remove(flight.user, flight.bytes);
+    if (!flight.overtaken) {
+        counted_bytes_ -= flight.bytes;
+        by_user_.remove(flight.user, flight.bytes);
+    }
     ChunkFlights& of_chunk = by_chunk_.at(flight.chunk);
     if (flight.overtaken) --of_chunk.overtaken;
     of_chunk.bytes -= flight.bytes;
@@ -74,6 +76,7 @@ void FlowWindow::finish(Ticket ticket, const Status& status, bool awaited_commit
             if (flight.sent - older.sent < overtaken_after) break;
             if (std::exchange(older.overtaken, true)) continue;
             counted_bytes_ -= older.bytes;
+            by_user_.remove(older.user, older.bytes);
             ++by_chunk_.at(older.chunk).overtaken;
         }
     } else if (status.code() == Errc::timeout || status.code() == Errc::disconnected) {

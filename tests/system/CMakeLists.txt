@@ -67,6 +67,7 @@ lumeo_cluster_test(platform 30 ${PYTEST} tests/system/platform)
 lumeo_cluster_test(release 15 tests/system/release/short)
 lumeo_test(release_long system LONG release SECONDS 1500 COMMAND tests/system/kubernetes/with-programs
     tests/system/release/run)
+lumeo_test(release_portable system LONG release SECONDS 200 COMMAND tests/system/release/portable)
 lumeo_test(release_workflows style LONG release COMMAND tests/system/release/workflows)
 lumeo_cluster_test(s3_clients_long 330 LONG system env LUMEO_LONG=1 tests/system/s3/clients)
 lumeo_cluster_test(s3_clients 25 tests/system/s3/clients)

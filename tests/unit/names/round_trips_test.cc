@@ -194,6 +194,15 @@ TEST_CASE_FIXTURE(DistantHost, "next writes: a program writes on after a copy's 
     CHECK(*other.read(other.open(ino, 0)->handle, kFileBytes, kMaxIoBytes) == piece);
 }
 
+TEST_CASE_FIXTURE(DistantHost, "next writes: an overwrite during that commit is announced (A5)") {
+    const Opened file = create("f");
+    host.vfs->flush(host.caller, file.handle, [](const Status&) {});
+    REQUIRE(cluster.run_until([&] { return commits == 1; }));
+    write(file.handle, 0, pattern(2, 12));
+    fdatasync(file.handle);
+    CHECK(is_overwriting(file.attr.ino));
+}
+
 TEST_CASE_FIXTURE(DistantHost, "next writes: an early announcement ends when it is outdated (A5)") {
     const Opened file = create("f");
     const InodeId ino = file.attr.ino;
@@ -206,6 +215,10 @@ TEST_CASE_FIXTURE(DistantHost, "next writes: an early announcement ends when it 
     }
     SUBCASE("this mount has a reader") {
         REQUIRE(host.open(ino, 0).is_ok());
+        fdatasync(file.handle);
+    }
+    SUBCASE("this mount had a reader") {
+        REQUIRE(host.close(host.open(ino, 0)->handle).is_ok());
         fdatasync(file.handle);
     }
     SUBCASE("this mount gets a reader, and the file grows") {
