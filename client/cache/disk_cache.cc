@@ -22,7 +22,8 @@ constexpr uint64_t kDiskReserveShare = 20, kDiskReserveMax = uint64_t{4} << 30;
 constexpr Nanos kCacheReadPatience = kSecond, kCacheChangePatience = 10 * kSecond;
 constexpr Nanos kLockRetry = kSecond, kReopenPause = kMinute;
 constexpr uint64_t kSilentLockAttempts = 60;  // a predecessor may take so long
-constexpr Nanos kSlabIdle = 60 * kMinute;
+constexpr Nanos kFreedSpaceDelay = 30 * kSecond;  // btrfs, XFS and ZFS show freed space late
+constexpr Nanos kSlabIdle = kDay;                 // longer than a scan, or eviction would be LRU
 constexpr const char* kStalled = "its disk does not respond in time";
 
 // The cache leaves some of its disk to other programs.
@@ -44,6 +45,10 @@ uint64_t bytes_of_records(const std::vector<CacheRecord>& records) {
     uint64_t bytes = 0;
     for (const CacheRecord& record : records) bytes += record.data.size();
     return bytes;
+}
+
+bool is_missing_or_invalid(Errc code) {
+    return code == Errc::noent || code == Errc::inval || code == Errc::corrupt;
 }
 
 std::string cache_problem(const Status& why) {
@@ -172,6 +177,7 @@ void DiskCache::open() {
         for (uint32_t slot = 0; slot < kSlabsMax; ++slot) {
             const auto slab = slot < slots ? Slab::open(files, directory.path, slot, most)
                                            : Result<std::shared_ptr<Slab>>(Errc::noent);
+            if (!slab && !is_missing_or_invalid(slab.code())) return slab.status();
             if (!slab) Slab::remove(files, directory.path, slot);
             directory.slabs.push_back(slab ? *slab : nullptr);
         }
@@ -183,6 +189,7 @@ void DiskCache::open() {
         state_ = State::loading;
         status_.problem.clear();
         lock_attempts_ = 0;
+        uses_.fill({loop_.now(), 0});
         load(0, 0);
     });
 }
@@ -202,8 +209,10 @@ void DiskCache::load(uint32_t slot, uint64_t first_row) {
          first_row] { return slab->read_rows(first_row, kRowsPerLoad); },
         [this, slot, first_row](const Result<std::vector<CachedExtent>>& rows) {
             if (!rows) return load(slot + 1, 0);
-            for (const CachedExtent& row : *rows)
+            for (const CachedExtent& row : *rows) {
+                uses_[slot].stored_bytes += row.length;
                 row.length > 0 ? index_.add(slot, row) : index_.remove(slot, row);
+            }
             load(slot, first_row + kRowsPerLoad);
         });
 }
@@ -215,8 +224,7 @@ void DiskCache::close(const Status& why) {
     if (!is_locked || ++lock_attempts_ > kSilentLockAttempts) report(status_.problem);
     for (uint32_t slot = 0; slot < slots_; ++slot) index_.drop_slab(slot);
     withdrawn_.clear();
-    queue_.clear();
-    status_.dropped_bytes += queued_bytes_ - std::exchange(consumed_bytes_, queued_bytes_);
+    drop_queue();
     run([directory = std::exchange(directory_, {})] { return directory.slabs.size(); },
         [this, is_locked](size_t) {
             loop_.after(is_locked ? kLockRetry : kReopenPause, [this] { open(); });
@@ -230,12 +238,17 @@ std::vector<DataRange> DiskCache::missing(const CacheKey& key, DataRange range) 
 }
 
 void DiskCache::read(const CacheKey& key, DataRange range, Found done) {
+    try_read(key, range, loop_.now() + kCacheReadPatience, std::move(done));
+}
+
+// A read that has not started by the deadline is a miss.
+void DiskCache::try_read(const CacheKey& key, DataRange range, Nanos deadline, Found done) {
     std::vector<ExtentIndex::Piece> pieces = index_.find(key.name, range);
-    const bool is_there =
-        !is_stalled() && pieces.size() <= kPiecesPerHit && gaps_between(pieces, range).empty();
+    const bool is_there = !is_stalled() && loop_.now() < deadline &&
+                          pieces.size() <= kPiecesPerHit && gaps_between(pieces, range).empty();
     if (is_there && running_reads_ >= kCacheReadsMax) {
-        return waiting_reads_.push_back(
-            [this, key, range, done = std::move(done)] { read(key, range, done); });
+        waiting_reads_.emplace_back(deadline, [=, this] { try_read(key, range, deadline, done); });
+        return;
     }
     Found counted = [this, range, done = std::move(done)](const std::optional<Buffer>& data) {
         ++(data ? status_.hits : status_.misses);
@@ -245,9 +258,11 @@ void DiskCache::read(const CacheKey& key, DataRange range, Found done) {
     is_there ? start_read(key, std::move(pieces), once(std::move(counted))) : counted(std::nullopt);
 }
 
+// It needs no timer: each running read ends or is overdue within kCacheReadPatience.
 void DiskCache::start_waiting_reads() {
-    while (!waiting_reads_.empty() && (running_reads_ < kCacheReadsMax || is_stalled())) {
-        const Task again = std::move(waiting_reads_.front());
+    while (!waiting_reads_.empty() && (running_reads_ < kCacheReadsMax || is_stalled() ||
+                                       loop_.now() >= waiting_reads_.front().first)) {
+        const Task again = std::move(waiting_reads_.front().second);
         waiting_reads_.pop_front();
         again();
     }
@@ -265,7 +280,7 @@ void DiskCache::start_read(const CacheKey& key,
     uint64_t length = 0;
     for (const ExtentIndex::Piece& piece : pieces) {
         slabs.push_back(directory_.slabs[piece.extent.slot()]);
-        used_at_[piece.extent.slot()] = loop_.now();
+        uses_[piece.extent.slot()].used_at = loop_.now();
         length += piece.range.length;
     }
     auto work = [key, length, pieces = std::move(pieces), slabs = std::move(slabs)] {
@@ -293,7 +308,8 @@ void DiskCache::start_read(const CacheKey& key,
 
 void DiskCache::insert(CacheRecord record) {
     const uint64_t length = record.data.size();
-    if (state_ == State::closed || queued_bytes_ - consumed_bytes_ + length > kCacheQueueBytes ||
+    if (state_ == State::closed || is_paused() ||
+        queued_bytes_ - consumed_bytes_ + length > kCacheQueueBytes ||
         queue_.size() >= kCacheQueueBytes / kBlockSize) {
         status_.dropped_bytes += length;
         return;
@@ -301,6 +317,11 @@ void DiskCache::insert(CacheRecord record) {
     queued_bytes_ += length;
     queue_.push_back(std::move(record));
     advance();
+}
+
+Status DiskCache::check_insertable() const {
+    if (state_ == State::closed || is_stalled()) return Status(Errc::nodev);
+    return is_paused() ? Status(Errc::nospc) : ok_status();
 }
 
 void DiskCache::evict(const CacheKey& key, DataRange range) {
@@ -319,6 +340,11 @@ void DiskCache::consume(uint64_t bytes) {
     first.offset += bytes;
     first.data = first.data.slice(bytes, first.data.size() - bytes);
     if (first.data.empty()) queue_.pop_front();
+}
+
+void DiskCache::drop_queue() {
+    queue_.clear();
+    status_.dropped_bytes += queued_bytes_ - std::exchange(consumed_bytes_, queued_bytes_);
 }
 
 // The next part of the queue that is not cached yet. It stays at the front of the queue.
@@ -393,11 +419,15 @@ void DiskCache::write(Batch batch) {
         is_changing_ = false;
         if (!written) {
             status_.dropped_bytes += bytes;
+            if (written.code() == Errc::nospc && is_paused()) return;
             if (written.code() != Errc::nospc || !evict_slab()) return close(written.status());
+            paused_until_ = loop_.now() + kFreedSpaceDelay;
+            drop_queue();
             return report(cache_problem(written.status()));
         }
         directory_.slabs[slot] = written->slab;
-        if (bytes > 0) used_at_[slot] = loop_.now();
+        if (bytes > 0) uses_[slot].used_at = loop_.now();
+        uses_[slot].stored_bytes += bytes;
         for (const CachedExtent& extent : written->extents) index_.add(slot, extent);
     });
 }
@@ -406,11 +436,10 @@ bool DiskCache::evict_slab() {
     enum Rank : uint8_t { mostly_withdrawn, idle, in_use };
     std::map<Rank, std::vector<uint32_t>> ranked;
     for (uint32_t slot = 0; slot < slots_; ++slot) {
-        const std::shared_ptr<Slab>& slab = directory_.slabs[slot];
-        if (!slab) continue;
-        const std::optional<Nanos> used_at = used_at_[slot];
-        const bool is_idle = !used_at || loop_.now() - *used_at > kSlabIdle;
-        const bool is_sparse = index_.bytes_in(slot) < slab->bytes() / 2;
+        if (!directory_.slabs[slot]) continue;
+        const bool is_idle = loop_.now() - uses_[slot].used_at > kSlabIdle;
+        // Not by the size of its files: with small records, most of that is padding.
+        const bool is_sparse = index_.bytes_in(slot) <= uses_[slot].stored_bytes / 2;
         ranked[is_sparse ? mostly_withdrawn : is_idle ? idle : in_use].push_back(slot);
     }
     if (ranked.empty()) return false;
@@ -419,6 +448,7 @@ bool DiskCache::evict_slab() {
     status_.evicted_bytes += index_.bytes_in(slot);
     index_.drop_slab(slot);
     withdrawn_.erase(slot);
+    uses_[slot] = {};
     auto work = [files = options_.files,
                  dir = directory_.path,
                  slab = std::exchange(directory_.slabs[slot], nullptr),

@@ -47,6 +47,8 @@ public:
     // All of the range, or a miss. `done` may come from inside the call.
     void read(const CacheKey& key, DataRange range, Found done);
     void insert(CacheRecord record);
+    // Errc::nodev: it is closed or stalled. Errc::nospc: it waits for its disk to show free space.
+    Status check_insertable() const;
     // It may take more than the range.
     void evict(const CacheKey& key, DataRange range);
     std::vector<DataRange> missing(const CacheKey& key, DataRange range);
@@ -62,6 +64,10 @@ private:
         std::shared_ptr<FileLock> lock;
         std::vector<std::shared_ptr<Slab>> slabs;  // by slot; null: it is free
     };
+    struct SlabUse {
+        Nanos used_at = 0;
+        uint64_t stored_bytes = 0;  // of its records, also the withdrawn ones
+    };
     struct Batch {
         uint32_t slot = 0;
         std::vector<CacheRecord> records;
@@ -73,12 +79,14 @@ private:
     template <typename Work, typename Answer>
     void run(Work work, Answer done, Task late_read = {});
     bool is_stalled() const { return late_reads_ + late_changes_ > 0; }
+    bool is_paused() const { return loop_.now() < paused_until_; }
     void report(std::string problem);
 
     void open();
     void load(uint32_t slot, uint64_t first_row);
     void close(const Status& why);
 
+    void try_read(const CacheKey& key, DataRange range, Nanos deadline, Found done);
     void start_read(const CacheKey& key, std::vector<ExtentIndex::Piece> pieces, Found done);
     void start_waiting_reads();
 
@@ -86,6 +94,7 @@ private:
     void start_change();
     std::optional<CacheRecord> next_record();
     void consume(uint64_t bytes);  // of the first record in the queue
+    void drop_queue();
     bool has_room(uint32_t slot, uint64_t bytes, uint64_t rows) const;
     void write(Batch batch);
     bool evict_slab();  // false: there is none
@@ -100,7 +109,7 @@ private:
     State state_ = State::closed;
     Directory directory_;
     ExtentIndex index_;
-    std::array<std::optional<Nanos>, kSlabsMax> used_at_;
+    std::array<SlabUse, kSlabsMax> uses_;
     std::map<uint32_t, std::vector<CachedExtent>> withdrawn_;  // by slot; not written yet
 
     std::deque<CacheRecord> queue_;
@@ -108,8 +117,9 @@ private:
     uint64_t consumed_bytes_ = 0;                     // of those
     std::deque<std::pair<uint64_t, Task>> settling_;  // each with queued_bytes_ of its time
     bool is_changing_ = false;
+    Nanos paused_until_ = 0;  // insertions are dropped until then
 
-    std::deque<Task> waiting_reads_;
+    std::deque<std::pair<Nanos, Task>> waiting_reads_;  // each with its deadline
     size_t running_reads_ = 0;
     size_t late_reads_ = 0;
     size_t late_changes_ = 0;

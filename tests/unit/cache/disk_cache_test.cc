@@ -68,10 +68,10 @@ struct CacheHost {
     }
     std::string problem() const { return cache->status().problem; }
 
+    sim::SimDisk disk{1024 * kMiB};  // first: tasks that the world still has may hold its files
     sim::World world;
     sim::ClockSkew skew;
     sim::SimLoop loop{world, 1, skew};
-    sim::SimDisk disk{1024 * kMiB};
     Prng random;
     std::unique_ptr<DiskCache> cache;
 };
@@ -131,9 +131,21 @@ TEST_CASE("disk cache: it keeps to its size, and a larger scan still hits") {
 TEST_CASE("disk cache: a new data set replaces the unused one, not itself") {
     CacheHost host;
     host.scan(0, 160);
-    host.run_for(120 * kMinute);
+    host.run_for(kDay + kMinute);
     host.scan(1'000, 120);
     CHECK(host.scan(1'000, 120) == 120);
+}
+
+TEST_CASE("disk cache: padding does not make small records go first") {
+    CacheHost host;
+    for (uint64_t key = 0; key < 250; ++key) host.store(key, {0, 4 * kKiB});
+    host.scan(1'000, 130);
+    host.start();
+    host.run_for(kDay + kMinute);
+    REQUIRE(host.hits(0, {0, 4 * kKiB}));
+    host.scan(2'000, 40);
+    CHECK(host.cache->status().evicted_bytes > 0);
+    CHECK(host.hits(0, {0, 4 * kKiB}));
 }
 
 TEST_CASE("disk cache: damage is a miss once, and is stored again") {
@@ -192,7 +204,10 @@ TEST_CASE("disk cache: it yields a full disk to others, and returns") {
     CacheHost host;
     host.scan(0, 100);
     host.disk.set_capacity(kMiB);
-    host.scan(100, 20);
+    for (uint64_t key = 100; key < 120 && host.problem().empty(); ++key) {
+        host.run_for(31 * kSecond);
+        host.scan(key, 1);
+    }
     CHECK(host.disk.used_bytes() == 0);
     CHECK(host.problem() == "its disk is nearly full");
     host.disk.set_capacity(1024 * kMiB);
@@ -200,6 +215,52 @@ TEST_CASE("disk cache: it yields a full disk to others, and returns") {
     host.scan(0, 100);
     CHECK(host.scan(0, 100) == 100);
     CHECK(host.problem().empty());
+}
+
+TEST_CASE("disk cache: a disk that shows freed space late costs one slab") {
+    CacheHost host;
+    host.scan(0, 100);
+    host.disk.set_capacity(kMiB);
+    for (uint64_t key = 100; key < 110; ++key) host.insert(key, {0, 4 * kMiB});
+    host.settle();
+    host.run_for(20 * kSecond);
+    host.scan(110, 20);
+    CHECK(host.cache->status().bytes >= 80 * 100 * kKiB);
+    CHECK(host.cache->status().bytes < 100 * 100 * kKiB);
+    CHECK(host.cache->check_insertable().code() == Errc::nospc);
+
+    host.disk.set_capacity(1024 * kMiB);
+    host.run_for(11 * kSecond);
+    host.scan(110, 20);
+    CHECK(host.scan(110, 20) == 20);
+}
+
+TEST_CASE("disk cache: a read does not wait long for its turn on a slow disk") {
+    CacheHost host;
+    host.scan(0, 1);
+    host.disk.model("/cache").jitter = 400 * kMillisecond;
+    int answers = 0;
+    for (int i = 0; i < 2'000; ++i)
+        host.cache->read(key_number(0), {0, 10}, [&](const auto&) { ++answers; });
+    host.run_for(2 * kSecond);
+    CHECK(answers == 2'000);
+    CHECK(host.cache->status().hits > 32);
+    CHECK(host.problem().empty());
+}
+
+TEST_CASE("disk cache: a slab that fails to open is kept, unless a file is missing") {
+    CacheHost host;
+    host.scan(0, 10);
+    host.disk.inject({sim::DiskOp::read, "000.data", Errc::mfile, 0, 1});
+    host.start();
+    CHECK_FALSE(host.problem().empty());
+    host.run_for(2 * kMinute);
+    CHECK(host.scan(0, 10) == 10);
+
+    host.disk.lose_file("/cache/000.index");
+    host.start();
+    CHECK(host.problem().empty());
+    CHECK(host.disk.files("000.").empty());
 }
 
 TEST_CASE("disk cache: a second process waits for the directory") {
