@@ -2,6 +2,7 @@
 // `lumeofs warmup`: fills, checks or empties the disk cache of a mount for a tree. It walks the
 // tree as its user, and the mount moves the data (common/admin/mount_warmup.h).
 #include <fcntl.h>
+#include <sys/stat.h>
 
 #include <atomic>
 #include <cerrno>
@@ -19,7 +20,17 @@ constexpr size_t kWarmupThreads = 16;
 constexpr uint64_t kWarmupPart = kChunkSize;  // of a file, for one thread
 // A mount keeps the write lease of a file for a moment after its close.
 constexpr int kBusyTries = 4;
-constexpr Nanos kBusyPause = 200 * kMillisecond;
+// A live upgrade closes the cache for a second or so.
+constexpr int kClosedCacheTries = 25;
+constexpr Nanos kWarmupPause = 200 * kMillisecond;
+// The cache drops insertions while its queue is full.
+constexpr int kFillTries = 4;
+
+bool is_cache_error(int error) { return error == ENODEV || error == ENOSPC; }
+
+int warmup_tries_for(int error) {
+    return is_cache_error(error) ? kClosedCacheTries : error == EAGAIN ? kBusyTries : 1;
+}
 
 // One walk over the tree. The totals are complete when run() returns.
 class WarmupPass {
@@ -29,51 +40,59 @@ public:
 
     void run(const TreeEntry& top) {
         WorkerPool pool(kWarmupThreads);
-        visit(top, pool);
+        visit(top, true, pool);
     }
     uint64_t cached() const { return cached_; }
     uint64_t missing() const { return missing_; }
+    int cache_error() const { return cache_error_; }  // the errno that has stopped the walk, or 0
 
 private:
-    void visit(const TreeEntry& entry, WorkerPool& pool) {
+    void visit(const TreeEntry& entry, bool is_top, WorkerPool& pool) {
         if (S_ISREG(entry.attr.mode)) {
-            for (uint64_t at = 0; at < entry.attr.size; at += kWarmupPart)
-                pool.run([this, path = entry.path, at] { warm_part(path, at); });
+            for (uint64_t at = 0; at < entry.attr.size && cache_error_ == 0; at += kWarmupPart)
+                pool.run([this, entry, is_top, at] { warm_part(entry, is_top, at); });
             report_.file_done();
         }
         if (!S_ISDIR(entry.attr.mode)) return;
         const Result<std::vector<std::string>> names = tree_.list(entry);
         if (!names) return report_.failed(entry.path, names.status());
         for (const std::string& name : *names) {
+            if (cache_error_ != 0) return;
             const TreePath place = place_in(entry, name);
             const Result<TreeEntry> child = tree_.find(place, false);
             if (!child) report_.failed(place.path, child.status());
-            if (child && child->file_system == entry.file_system) visit(*child, pool);
+            if (child && child->file_system == entry.file_system) visit(*child, false, pool);
         }
     }
 
-    void warm_part(const std::string& path, uint64_t start) {
+    void warm_part(const TreeEntry& file, bool is_top, uint64_t start) {
         uint64_t at = start;
-        int error = take_steps(path, &at, start + kWarmupPart);
-        for (int tries = 1; error == EBUSY && tries < kBusyTries; ++tries) {
-            look_again_later(kBusyPause);
-            error = take_steps(path, &at, start + kWarmupPart);
+        int error = take_steps(file, is_top, &at, start + kWarmupPart);
+        for (int tries = 1; tries < warmup_tries_for(error) && cache_error_ == 0; ++tries) {
+            look_again_later(kWarmupPause);
+            error = take_steps(file, is_top, &at, start + kWarmupPart);
         }
-        if (error == 0) return;
-        const std::string why = error == EBUSY ? "it is being written, or its writer has crashed"
-                                               : std::generic_category().message(error);
-        report_.problem(start == 0 ? format("{}: {}", path, why)
-                                   : format("{} at {}: {}", path, size_text(start), why));
+        if (is_cache_error(error)) cache_error_ = error;
+        if (error == 0 || is_cache_error(error)) return;
+        const std::string why = error == EAGAIN ? "the mount cannot cache it now"
+                                                : std::generic_category().message(error);
+        report_.problem(start == 0 ? format("{}: {}", file.path, why)
+                                   : format("{} at {}: {}", file.path, size_text(start), why));
     }
 
     // Returns 0 or an errno. With O_DIRECT, the mount fetches no neighbouring files ahead.
-    int take_steps(const std::string& path, uint64_t* at, uint64_t end) {
-        const int fd = open(path.c_str(), O_RDONLY | O_DIRECT | O_NONBLOCK | O_CLOEXEC);
+    int take_steps(const TreeEntry& file, bool is_top, uint64_t* at, uint64_t end) {
+        const int flags = O_RDONLY | O_DIRECT | O_NONBLOCK | O_CLOEXEC | (is_top ? 0 : O_NOFOLLOW);
+        const int fd = open(file.path.c_str(), flags);
         if (fd < 0) return errno;
-        int error = 0;
-        while (*at < end) {
+        // The path may lead elsewhere by now, where the ioctl has another meaning.
+        struct stat info {};
+        int error = fstat(fd, &info) == 0 ? 0 : errno;
+        if (error == 0 && (!S_ISREG(info.st_mode) || info.st_dev != file.file_system))
+            error = ESTALE;
+        while (error == 0 && *at < end && cache_error_ == 0) {
             WarmupMessage step{action_, *at, end - *at};
-            if (ioctl(fd, kWarmupCommand, &step) != 0) error = errno;
+            error = take_step(fd, &step);
             if (error != 0 || step.length == 0) break;
             *at += step.length;
             cached_ += step.cached;
@@ -84,10 +103,21 @@ private:
         return error;
     }
 
+    // A repetition asks only for the part that the reply has named.
+    int take_step(int fd, WarmupMessage* step) const {
+        for (int tries = 1;; ++tries) {
+            if (ioctl(fd, kWarmupCommand, step) != 0) return errno;
+            if (action_ != WarmupMessage::kFill || step->missing == 0 || tries == kFillTries)
+                return 0;
+            *step = {action_, step->offset, step->length};
+        }
+    }
+
     FileTree& tree_;
     const uint64_t action_;
     TransferReport& report_;
     std::atomic<uint64_t> cached_ = 0, missing_ = 0;
+    std::atomic<int> cache_error_ = 0;
 };
 
 ApiAnswer ask_usable_cache(const std::string& path) {
@@ -125,6 +155,14 @@ int warm_up(Call& call) {
     const uint64_t total = cached + pass.missing();
     const ApiAnswer after = ask_usable_cache(path);
     if (!after.is_ok()) report.problem(after.error_text());
+    if (pass.cache_error() != 0) {
+        report.problem(pass.cache_error() == ENOSPC
+                           ? "stopped early: the cache's disk is nearly full"
+                           : "stopped early: the cache takes no data");
+        return report.finish(call.as_json());
+    }
+    if (action == WarmupMessage::kFill && pass.missing() > 0)
+        report.problem(format("the cache did not store {}", size_text(pass.missing())));
     // The cache may have made room at the expense of this tree.
     if (action == WarmupMessage::kFill &&
         after.json["evicted_bytes"].number() != before.json["evicted_bytes"].number()) {

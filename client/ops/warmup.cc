@@ -49,7 +49,7 @@ void take_warmup_step(Reader& reader,
                       DataRange range,
                       const Done<WarmupStep>& done) {
     if (!admit(*inode, done)) return;
-    if (!inode->lease.held()) return done(Errc::busy);
+    if (!inode->lease.held()) return done(Errc::again);
     const Held& held = *inode->held;
     if (range.offset >= held.size) return done(WarmupStep{});
     const uint64_t in_chunk = range.offset % kChunkSize;
@@ -65,7 +65,7 @@ void take_warmup_step(Reader& reader,
     }
     if (!held.layout.chunks.contains(index)) return done(WarmupStep{range.length});
     const std::optional<CacheKey> key = reader.key_at(*inode, range.offset);
-    if (!key) return done(Errc::busy);
+    if (!key) return done(Errc::again);
 
     DiskCache& cache = *reader.disk_cache();
     DataRange part{in_chunk, range.length};
@@ -73,6 +73,7 @@ void take_warmup_step(Reader& reader,
     if (action == WarmupAction::evict) cache.evict(*key, part);
     if (action == WarmupAction::fill) gaps = cache.missing(*key, part);
     if (!gaps.empty()) {
+        if (const Status usable = cache.check_insertable(); !usable.is_ok()) return done(usable);
         part.length = std::min(part.end(), gaps[0].offset + kFilledPerStep) - part.offset;
         gaps = cache.missing(*key, part);
     }

@@ -142,7 +142,30 @@ TEST_CASE("cached mount: warmup fills, counts and evicts, and skips holes") {
 
     const HandleId writer = site.reader->open(ino)->handle;
     REQUIRE(site.reader->write(writer, 20 * kChunkSize, pattern(2, 10)).is_ok());
-    CHECK(site.warm(ino, WarmupAction::fill, 20 * kChunkSize).code() == Errc::busy);
+    CHECK(site.warm(ino, WarmupAction::fill, 20 * kChunkSize).code() == Errc::again);
+}
+
+TEST_CASE("cached mount: warmup fetches nothing for a closed or stalled cache") {
+    sim::SimDisk disk;
+    auto lock = disk.lock("/cache/lock");
+    CachingSite site(disk, 1);
+    const InodeId ino = site.put("f", pattern(1, kSample));
+    const auto is_refused = [&] {
+        const uint64_t before = site.cluster.traffic.chunk_reads;
+        return site.warm(ino, WarmupAction::fill).code() == Errc::nodev &&
+               site.cluster.traffic.chunk_reads == before;
+    };
+    CHECK(is_refused());
+    lock->reset();
+    site.cluster.run_for(2 * kSecond);
+
+    disk.model("/cache").hung = true;
+    site.cached(site.put("g", pattern(2, kSample)));
+    site.cluster.run_for(11 * kSecond);
+    CHECK(is_refused());
+    disk.model("/cache").hung = false;
+    site.cluster.run_for(kMinute);
+    CHECK(site.warm(ino, WarmupAction::fill)->cached == kSample);
 }
 
 // The metadata goes back to a version whose chunk has newer bytes by then.
