@@ -107,13 +107,14 @@ void DiskCache::run(Work work, Answer done, Task late_read) {
     const auto job = std::make_shared<Job>(Job{std::move(work)});
     size_t* const late_jobs = late_read ? &late_reads_ : &late_changes_;
     const Nanos patience = late_read ? kCacheReadPatience : kCacheChangePatience;
-    const TimerId timer = loop_.after(patience, [this, job, late_jobs, late_read] {
-        job->is_late = true;
-        ++*late_jobs;
-        report(kStalled);
-        if (late_read) late_read();
-        advance();
-    });
+    const TimerId timer =
+        loop_.after(patience, [this, waiting = std::weak_ptr(job), late_jobs, late_read] {
+            if (const auto late = waiting.lock()) late->is_late = true;
+            ++*late_jobs;
+            report(kStalled);
+            if (late_read) late_read();
+            advance();
+        });
     const auto step = [job] {
         if (job->work) job->result.emplace((*job->work)());
         job->work.reset();

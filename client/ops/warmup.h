@@ -16,7 +16,7 @@ struct WarmupStep {
     uint64_t missing = 0;
 };
 
-// Errc::opnotsupp: the mount has no disk cache. Errc::busy: the file has no key (cache_key.h).
+// Errc::opnotsupp: the mount has no disk cache. Errc::again: the file has no key (cache_key.h).
 void warm_up(Reader& reader,
              const Caller& caller,
              const InodePtr& inode,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A step of `lumeofs warmup`: an ioctl on a file that is open for reading. The two sides may be of
-// different releases. It fails with EOPNOTSUPP if the mount has no disk cache, and with EBUSY if
+// different releases. It fails with EOPNOTSUPP if the mount has no disk cache, and with EAGAIN if
 // the file cannot be cached now.
 #pragma once
 
