@@ -21,7 +21,7 @@ constexpr size_t kPiecesPerHit = 32;  // a range with more is fetched, and store
 constexpr uint64_t kDiskReserveShare = 20, kDiskReserveMax = uint64_t{4} << 30;
 constexpr Nanos kCacheReadPatience = kSecond, kCacheChangePatience = 10 * kSecond;
 constexpr Nanos kLockRetry = kSecond, kReopenPause = kMinute;
-constexpr uint64_t kSilentLockAttempts = 60;  // a predecessor may take so long
+constexpr uint64_t kSilentLockAttempts = 60;      // a predecessor may take so long
 constexpr Nanos kFreedSpaceDelay = 30 * kSecond;  // btrfs, XFS and ZFS show freed space late
 constexpr Nanos kSlabIdle = kDay;                 // longer than a scan, or eviction would be LRU
 constexpr const char* kStalled = "its disk does not respond in time";

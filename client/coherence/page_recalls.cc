@@ -26,7 +26,7 @@ std::vector<DataRange> all_but_queued(const KernelPages& pages, uint64_t from) {
     return all_but(std::move(held), {from, kFileSizeLimit - from});
 }
 
-// A mount that goes on writing keeps none: it could cut the file, and another append to its new end.
+// A mount that goes on writing keeps none: another could append to a file that it has cut.
 bool may_keep_prefix(const Inode& inode) {
     if (inode.opens.has_mappers() || inode.is_lost() || inode.lease.forgotten()) return false;
     return !inode.lease.writes() || (inode.pages.is_revoked() && !inode.lease.is_exclusive() &&

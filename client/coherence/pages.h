@@ -6,9 +6,9 @@
 //
 // The pages of an open file go before its lease does, unless the recall allows a *yield*
 // (inode/lease.h) or brings a prefix lease (common/wire/prefix_lease.h), which covers no mapping
-// that programs may store into. Those of a closed file stay, and the next open compares their version
-// (inode/retained_pages.h). The kernel serves a cached read without a request, so pages also go
-// when the session's leases expire.
+// that programs may store into. Those of a closed file stay, and the next open compares their
+// version (inode/retained_pages.h). The kernel serves a cached read without a request, so pages
+// also go when the session's leases expire.
 //
 // A store sends nothing. So where a handle is open for reading and writing, pages need the write
 // lease, which is then kept until it is recalled. Else any lease of the whole file will do, or

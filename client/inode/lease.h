@@ -11,8 +11,8 @@
 // A lease that ends after yield_agreed() is *yielded*: the leader still protects the kernel's
 // pages, and the lease is requested again at once (F9).
 //
-// A write lease may begin at a *first byte*, because other mounts keep the pages before it (F10). An
-// operation that needs those bytes requests them while the lease is held.
+// A write lease may begin at a *first byte*, because other mounts keep the pages before it (F10).
+// An operation that needs those bytes requests them while the lease is held.
 //
 // Three things can happen in any of these phases:
 //   forgotten  The leader does not know the lease. It is requested again before anything else is

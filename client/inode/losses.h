@@ -130,7 +130,7 @@ private:
     void raise_fence(const LossKey& key, uint8_t flags, Errc error);
     bool is_fenced_for(const Caller& caller, InodeId ino) const;  // for its data
     bool is_fenced_only_for(const Caller& caller, InodeId ino) const;
-    bool end_fences(const Handle& file);                          // false: it had none
+    bool end_fences(const Handle& file);  // false: it had none
     void put_error(const LossKey& key, uint8_t flags, Errc error);
     void keep_readable(InodeId ino);
     void fail_barriers(Errc error);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // A step of `lumeofs warmup`: an ioctl on a file that is open for reading. The two sides may be of
 // different releases. It fails with EOPNOTSUPP if the mount has no disk cache, and with EAGAIN if
-// the file cannot be cached now.
+// the file cannot be cached now. A fill fails with ENODEV if the cache is closed or stalled, and
+// with ENOSPC while its disk is nearly full.
 #pragma once
 
 #include <sys/ioctl.h>

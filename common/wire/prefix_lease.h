@@ -5,8 +5,9 @@
 //   F10  While a session has a prefix lease, no other session may change a byte below its end.
 //
 // It comes with the recall of the lease that has covered those pages, and ends when the session
-// releases the file. Otherwise it is a read lease, under the number that a directory's permission lease would
-// have. A writer that is granted a lease meanwhile is told the first byte that it may change. Pure.
+// releases the file. Otherwise it is a read lease, under the number that a directory's permission
+// lease would have. A writer that is granted a lease meanwhile is told the first byte that it may
+// change. Pure.
 #pragma once
 
 #include "common/wire/permission_lease.h"

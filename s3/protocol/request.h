@@ -20,9 +20,9 @@ bool is_header_value(std::string_view value);
 struct Request {
     std::string method;
     std::string path;
-    std::string bucket, key;  // each may be empty
-    Fields query;             // names are unique
-    Fields headers;           // names are unique and in lower case
+    std::string bucket, key;    // each may be empty
+    Fields query;               // names are unique
+    Fields headers;             // names are unique and in lower case
     std::string resource = {};  // the path as it was sent, after the bucket that the host names
 
     bool has_header(std::string_view name) const { return find_field(headers, name) != nullptr; }
