@@ -56,7 +56,7 @@ struct DistantHost {
         REQUIRE(host.status(call).is_ok());
     }
     Opened create(const std::string& name, uint32_t flags = kUpdate) {
-        const Opened file = *host.create(name, flags | OpenMode::kExclusive);
+        Opened file = *host.create(name, flags | OpenMode::kExclusive);
         const Bytes bytes = pattern(1, kFileBytes);
         if (flags == kUpdate) write(file.handle, 0, bytes);
         if (flags == kWriteOnly) REQUIRE(host.write(file.handle, 0, bytes).is_ok());
