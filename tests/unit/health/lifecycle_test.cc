@@ -31,6 +31,7 @@ struct LoadedSite : Site {
         Places found;
         const Json page = order({"GET", "/chunks", {{"limit", 1'000}}}).json;
         for (const Json& chunk : page["items"].items()) {
+            if (chunk["length_bytes"].number() == 0) continue;  // a spare
             for (const Json& replica : chunk["replicas"].items()) {
                 if (replica["role"].text() != "joining")
                     found[chunk["id"].text()].insert(replica["node"].text());

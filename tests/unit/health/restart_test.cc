@@ -9,6 +9,7 @@ std::set<std::string> replicas(Site& site) {
     std::set<std::string> found;
     const Json page = site.order({"GET", "/chunks", {{"limit", 1'000}}}).json;
     for (const Json& chunk : page["items"].items()) {
+        if (chunk["length_bytes"].number() == 0) continue;  // a spare
         for (const Json& replica : chunk["replicas"].items())
             found.insert(chunk["id"].text() + " " + replica["node"].text());
     }

@@ -74,7 +74,7 @@ TEST_CASE("review: status reports unreferenced replicas until they are freed") {
     site.put("old", pattern(1, 9'000));
     const auto backup = site.backup();
     site.put("later", pattern(2, 9'000));
-    site.cluster.run_for(3 * kSecond);
+    site.cluster.run_for(2 * kMinute);  // until the spare chunks are gone
     site.begin_restore(backup);
     const auto is_reported = [&] { return site.reports("3 unreferenced replicas"); };
     CHECK(site.cluster.eventually(is_reported));
