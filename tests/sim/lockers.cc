@@ -57,7 +57,8 @@ private:
         if (numbers_ && !all_.one_file_ && random_.chance(1, all_.reopens_ ? 2 : 50))
             return close_numbers();
         if (random_.chance(1, 8)) return change_mode();
-        if (random_.chance(1, 12)) return append_zeros();
+        if (std::ranges::max(held_) == LockType::write && random_.chance(1, 4))
+            return append_zeros();
         const uint64_t which = random_.below(kNumbers);
         if (held_[which] == LockType::none || random_.chance(1, 3)) return change_lock(which);
         if (!numbers_) return open(all_.numbers_, numbers_);
@@ -115,15 +116,18 @@ private:
                      }));
     }
 
-    // They change no number. The other mount may keep its earlier pages meanwhile (F10).
+    // Behind the numbers. The other mount may keep its earlier pages meanwhile (F10).
     void append_zeros() {
         const auto append = [this](const Result<client::Opened>& opened) {
             const auto ended = then("append", [this](const auto&) { go_on(); });
-            const auto written = [=, this](const Result<uint64_t>& count) {
-                vfs_.release(opened->handle, [=](const Status&) { ended(count); });
+            const auto close = [=, this](const Result<uint64_t>& count) {
+                vfs_.flush(caller_, opened->handle, [=, this](const Status&) {
+                    vfs_.release(opened->handle, [=](const Status&) { ended(count); });
+                });
             };
+            if (opened->attr.size <= (kNumbers - 1) * kBlockSize) return close(uint64_t{0});
             const Buffer zeros = Buffer::copy_of(Bytes(random_.between(1, kBlockSize / 4)));
-            vfs_.write(caller_, opened->handle, 0, zeros, written, client::Append::yes);
+            vfs_.write(caller_, opened->handle, 0, zeros, close, client::Append::yes);
         };
         vfs_.open(caller_, all_.numbers_, 1 | client::OpenMode::kAppend, then("open", append));
     }
