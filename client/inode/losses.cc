@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/checksum.h"
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
@@ -21,6 +22,18 @@ using Record = std::pair<LossKey, LossEntry>;
 std::vector<Record> copy_of(const LossTable::Range& range) { return {range.begin(), range.end()}; }
 
 uint64_t serial_of(const Losses::Counts& counts) { return counts.of_data + counts.of_names; }
+
+// A file's former name is a copy of its exposure, and so becomes a fence and ends like the others.
+// The key has the directory in place of a handle, and a hash of the name in place of a thread.
+LossKey with_name(LossKey key, const Location& name) {
+    key.handle = ~name.parent.value;
+    key.thread = static_cast<int32_t>(checksum(as_view(name.name)) | 1);
+    return key;
+}
+
+bool is_former_name(const LossTable::Records::value_type& record) {
+    return record.first.thread != 0;
+}
 
 bool is_lack_of_space(Errc error) { return error == Errc::nospc || error == Errc::dquot; }
 
@@ -120,6 +133,15 @@ void Losses::released(const Handle& file) {
     lost_.erase({LossKind::write_error, file.ino, file.id});
 }
 
+void Losses::renamed(InodeId ino, const Location& from) {
+    const LossTable::Range exposures = exposed_.of(LossKind::data, ino);
+    if (exposures.empty() || std::ranges::any_of(exposures, is_former_name)) return;
+    const auto [key, entry] = *exposures.begin();
+    if (key.handle == 0)
+        exposed_.put(with_name(key, from),
+                     {.flags = LossEntry::kWriteOnly, .number = entry.number});
+}
+
 void Losses::names_committed(InodeId ino, uint64_t position) {
     exposed_.erase_if(exposed_.of(LossKind::names, ino),
                       [=](const auto&, const auto& entry) { return entry.number <= position; });
@@ -211,10 +233,11 @@ void Losses::lose(const LossKey& exposure, uint8_t flags, Errc error, uint64_t f
     const bool of_names = exposure.kind == LossKind::names, is_closed = exposure.handle == 0;
     const uint8_t cause = of_names ? LossEntry::kOfNames : 0;
     const bool may_go_unnoticed = is_closed || (flags & LossEntry::kWriteOnly) != 0;
+    const int32_t name = of_names ? 0 : exposure.thread;
     if (may_go_unnoticed)
-        raise_fence({LossKind::fence, ino, exposure.handle, 0, exposure.author}, cause, error);
+        raise_fence({LossKind::fence, ino, exposure.handle, name, exposure.author}, cause, error);
     put_error({LossKind::sync_error, ino}, cause, of_names ? Errc::io : error);
-    if (exposure.thread != 0)
+    if (of_names && exposure.thread != 0)
         put_error({LossKind::sync_error, {}, 0, exposure.thread}, cause, Errc::io);
     if (of_names) return;
     if (is_closed) put_error({LossKind::open_error, ino}, 0, error);
@@ -283,7 +306,23 @@ bool Losses::is_fenced_only_for(const Caller& caller, InodeId ino) const {
     });
 }
 
-Status Losses::admit(const Caller& caller, Act act, InodeId subject, InodeId victim) {
+InodeId Losses::renamed_from(const Location& name) const {
+    const LossKey wanted = with_name({}, name);
+    for (const auto& [key, fence] : lost_.of(LossKind::fence)) {
+        if (key.handle == wanted.handle && key.thread == wanted.thread) return key.ino;
+    }
+    return {};
+}
+
+InodeId Losses::former_directory(const Caller& caller) const {
+    for (const auto& fence : lost_.of(LossKind::fence)) {
+        if (is_former_name(fence) && binds(policy_, fence.first.author, caller.author))
+            return InodeId{~fence.first.handle};
+    }
+    return {};
+}
+
+Status Losses::admit(const Caller& caller, Act act, InodeId subject, InodeId redone) {
     if (caller.recovers || lost_.all().empty()) return {};
     const LossEntry* mark = mark_of(subject);
     if (mark && act == Act::read && mark->has(LossEntry::kOutput)) return marked_file(Errc::io);
@@ -293,7 +332,7 @@ Status Losses::admit(const Caller& caller, Act act, InodeId subject, InodeId vic
     }
     const bool is_own = is_fenced_for(caller, subject);
     if (act == Act::read) return is_own ? fenced() : Status();
-    if ((act == Act::remove && is_own) || (victim && is_fenced_only_for(caller, victim))) return {};
+    if ((act == Act::remove && is_own) || (redone && is_fenced_only_for(caller, redone))) return {};
     for (const auto& [author, stopped] : distinct_fences()) {
         if (stopped != act || !binds(policy_, author, caller.author)) continue;
         ++counts_.late_errors;

@@ -12,7 +12,8 @@
 //   L5  A marked *output* (inode/unwritten.h) also gets InodeFlags::kDataPending, so that nobody
 //       reads it, unless a write or fsync through a handle that still works has reported the loss.
 //   L6  A fence for lost data ends with its files: when each is removed, emptied or touched. The
-//       author may always do that, and may rename a file over its last one if that is incomplete.
+//       author may always do that. It may also save its last one again: it may use the name that
+//       the file had before a rename from memory, and rename a file over it if it is incomplete.
 //
 // A failed write-back, a conflict after an outage and a crash all turn exposures into losses here.
 // Each kind of call then receives the error once: a reader does not use up that of an fsync.
@@ -56,6 +57,7 @@ public:
     void buffered(const Caller& caller, const Handle& file, LossKind kind);  // data or appends
     void closed(const Handle& file);  // a close returns without waiting
     void released(const Handle& file);
+    void renamed(InodeId ino, const Location& from);  // from memory
 
     // --- their end
     void names_committed(InodeId ino, uint64_t position);
@@ -71,8 +73,10 @@ public:
     void lose_names(Errc error);  // the whole name log
 
     // --- the rule. `subject` is the file that is removed, named or read, if that is known,
-    // and `victim` the incomplete file that a rename replaces.
-    Status admit(const Caller& caller, Act act, InodeId subject = {}, InodeId victim = {});
+    // and `redone` the lost file that the call helps to save again (L6).
+    Status admit(const Caller& caller, Act act, InodeId subject = {}, InodeId redone = {});
+    InodeId renamed_from(const Location& name) const;      // a file with a fence, or 0
+    InodeId former_directory(const Caller& caller) const;  // of such a file that fences it
     const LossEntry* mark_of(InodeId ino) const { return lost_.find({LossKind::mark, ino}); }
     bool is_marked(InodeId ino) const { return mark_of(ino) != nullptr; }
     bool has(LossKind kind) const { return !lost_.of(kind).empty(); }

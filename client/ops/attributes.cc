@@ -262,10 +262,10 @@ void Attributes::set_size_in_order(const Caller& caller,
             if (inode && inode->is_lost() && inode->opens.handles() > 0)
                 return done(Status(Errc::io, "earlier changes were lost"));
             const std::optional<Attr> attr = known(caller, ino);
-            const Status may = attr && *attrs.size >= attr->size
-                                   ? Status()
-                                   : losses.admit(caller, Losses::Act::remove, ino);
-            may.is_ok() ? set_size(caller, ino, attrs, done) : done(may);
+            if (attr && *attrs.size >= attr->size) return set_size(caller, ino, attrs, done);
+            changes_.admit_truncation(caller, ino, [=, this](const Status& may) {
+                may.is_ok() ? set_size(caller, ino, attrs, done) : done(may);
+            });
         });
     };
     if (!changes_.acks().wait_for_closed_data({}, go_on)) go_on();

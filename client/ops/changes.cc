@@ -22,6 +22,15 @@ std::optional<Losses::Act> act_of(const wire::MutationOpUnion& op) {
     return std::nullopt;
 }
 
+// The file that it creates or removes.
+std::optional<Location> file_of(const wire::MutationOpUnion& op) {
+    if (const auto* make = op.AsMake(); make && S_ISREG(make->mode))
+        return Location{InodeId{make->parent}, make->name};
+    if (const auto* unlink = op.AsUnlink(); unlink && !unlink->directory)
+        return Location{InodeId{unlink->parent}, unlink->name};
+    return std::nullopt;
+}
+
 }  // namespace
 
 // The answer brings no lease, as that to a repeated request.
@@ -91,6 +100,8 @@ Changes::Phase Changes::check(const ChangePtr& change) {
     if (const std::optional<Losses::Act> act = act_of(change->op); act && may.is_ok()) {
         may = change->op.AsUnlink() ? losses.admit(change->caller, *act, change->victim)
                                     : losses.admit(change->caller, *act, {}, change->victim);
+        if (const std::optional<Location> name = may.is_ok() ? std::nullopt : file_of(change->op))
+            may = losses.admit(change->caller, *act, {}, losses.renamed_from(*name));
         if (!may.is_ok() && !change->victim && find_victim(change, may)) return Phase::suspended;
     }
     if (!may.is_ok()) {
@@ -213,6 +224,23 @@ bool Changes::find_victim(const ChangePtr& change, const Status& fenced) {
         run(change);
     });
     return true;
+}
+
+// An attempt that has failed leaves its file under the former name of the lost one.
+void Changes::admit_truncation(const Caller& caller, InodeId ino, const StatusDone& done) {
+    Losses& losses = inodes_.losses();
+    const Status may = losses.admit(caller, Losses::Act::remove, ino);
+    const InodeId dir = may.is_ok() ? InodeId{} : losses.former_directory(caller);
+    if (!dir) return done(may);
+    wire::GetPathT op;
+    op.ino = ino.value;
+    op.below = dir.value;
+    meta_.query({}, op, [=, &losses](const MetaAnswer& answer) {
+        const Bytes& path = answer.reply.data;
+        if (path.empty()) return done(may);
+        const InodeId redone = losses.renamed_from({dir, {path.begin() + 1, path.end()}});
+        done(losses.admit(caller, Losses::Act::remove, ino, redone));
+    });
 }
 
 void Changes::after_data(const ChangePtr& change,
@@ -381,6 +409,8 @@ void Changes::answer(Change& change, LogPlan plan) {
     logged.subject = change.op.AsRename() || change.op.AsLink() ? plan.subject.value : 0;
     answer.logged = true;
     cache.follow(change.op, plan.subject, plan.victim);
+    if (const auto* rename = change.op.AsRename())
+        inodes_.losses().renamed(plan.subject, {InodeId{rename->parent}, rename->name});
     const bool removes_directory = change.op.AsUnlink() && change.op.AsUnlink()->directory;
     if (change.op.AsUnlink()) removing_until_ = logged.time_ns + kBetweenRemovals;
     entry.thread = change.caller.pid;

@@ -64,6 +64,9 @@ public:
         return may_log(caller) && directories_.logs_acls() && names_.cache().cover(ino);
     }
 
+    // Whether a fence lets the caller shorten the file.
+    void admit_truncation(const Caller& caller, InodeId ino, const StatusDone& done);
+
     // A program begins to list it. If it is changing a tree, it is going to need the lease. The
     // listing comes with that, so `list` is called after it.
     void before_listing(const Caller& caller, InodeId dir, const Task& list);

@@ -6,7 +6,7 @@ namespace lumeofs::client_test {
 namespace {
 
 // One round of a service: empty `new`, write it, close it and rename it.
-Errc save(Losing& t, const std::string& name = "data") {
+Errc save(Losing& t, const std::string& name = "data", InodeId dir = kRootInode) {
     constexpr uint32_t kFlags = kWriteOnly | OpenMode::kTruncate;
     const Result<Attr> old = t.mount->find(t.parent, "new");  // as the kernel does
     const Result<Opened> opened =
@@ -16,7 +16,7 @@ Errc save(Losing& t, const std::string& name = "data") {
     const Errc written = t.mount->write(file.handle, 0, pattern(2, kPiece)).code();
     const Errc closed = t.close(file.handle);
     if (written != Errc::ok || closed != Errc::ok) return written != Errc::ok ? written : closed;
-    return t.mount->rename(t.parent, "new", kRootInode, name).code();
+    return t.mount->rename(t.parent, "new", dir, name).code();
 }
 
 // The author has closed `new` after it lost an append, which marks nothing.
@@ -81,15 +81,53 @@ TEST_CASE("a service replaces the output that it had renamed before a lack of sp
     }
 }
 
-TEST_CASE("a service replaces the file that it had closed and renamed before its loss (L6)") {
+// The rename is committed, and the data before it is not.
+void lose_renamed_file(
+    Losing& t, Cause cause, const Task& also = [] {}) {
+    t.as(kAuthor);
+    const HandleId handle = t.create_new(t.dir, kWriteOnly);
+    sim::Cluster& servers = t.cluster.servers();
+    for (size_t i = 0; i < servers.chunkds(); ++i)
+        t.cluster.network.block(t.mount->id, servers.chunkd(i).id);
+    t.append(handle);
+    REQUIRE(t.close(handle) == Errc::ok);
+    REQUIRE(t.mount->rename(t.dir, "new", t.dir, "state").is_ok());
+    REQUIRE(t.mount->sync(t.dir).is_ok());
+    t.lose(cause, t.file, also);
+    t.isolate(false);
+    t.settle();
+    REQUIRE(t.refused(kAuthor) == kEveryCall);
+}
+
+TEST_CASE("a service saves the file again that it had renamed before its loss (L6)") {
+    for (const Cause cause : {Cause::ended_session, Cause::restart, Cause::conflict}) {
+        CAPTURE(cause);
+        Losing t;
+        lose_renamed_file(t, cause);
+        if (cause == Cause::conflict) t.replace_client();
+        Namer& author = t.as(kAuthor);
+        CHECK(author.file(t.dir, "done", 0).code() == Errc::io);
+        CHECK(author.file(kRootInode, "new", 0).code() == Errc::io);
+        CHECK(author.mkdir(t.dir, "new").code() == Errc::io);
+        CHECK(save(t) == Errc::io);  // over `data`
+        CHECK(author.unlink(t.dir, "new").is_ok());
+        CHECK(save(t, "other", t.dir) == Errc::io);
+        CHECK(t.refused(kAuthor) == kEveryCall);
+        CHECK(save(t, "state", t.dir) == Errc::ok);  // it empties what the last attempt has left
+        CHECK(t.elsewhere(t.other.find(t.dir, "state")->ino) == pattern(2, kPiece));
+        CHECK(t.refused(kAuthor) == kNoCall);
+    }
+}
+
+TEST_CASE("an author that has lost more cannot use the former name of a lost file (L6)") {
     Losing t;
     t.as(kAuthor);
-    REQUIRE(t.mount->file(t.dir, "next", 100).is_ok());
-    t.lose_closed_file(Cause::ended_session);
-    t.settle();
-    CHECK(t.mount->rename(t.dir, "next", kRootInode, "data").code() == Errc::io);
-    CHECK(t.mount->rename(t.dir, "next", t.dir, "new").is_ok());
-    CHECK(t.refused(kAuthor) == kNoCall);
+    const HandleId own = t.create(kRootInode, "log", kWriteOnly).handle;
+    lose_renamed_file(t, Cause::ended_session, [&] { t.append(own); });
+    CHECK(t.as(kAuthor).file(t.dir, "new", 0).code() == Errc::io);
+    t.close(own);
+    REQUIRE(t.mount->unlink(kRootInode, "log").is_ok());
+    CHECK(save(t, "state", t.dir) == Errc::ok);
 }
 
 TEST_CASE("a fence ends when its file is removed, emptied or touched, and not otherwise (L6)") {
