@@ -240,20 +240,37 @@ void Pages::tick() {
     }
 }
 
-// A sweep of pages that programs may store into would wait here for the session, and could lose a
+// A sweep of pages that programs have stored into would wait here for the session, and could lose a
 // direct read. They are only evicted, which spares the locked and mapped ones, and so is repeated.
 void Pages::evict_expired() {
     if (meta_.lease_valid()) return;
     const bool may_evict = evictions_ == 0 && files_.act;
     for (const auto& [ino, inode] : Inodes::Table(inodes_.all())) {
-        if (!inode->pages.is_covered() || inode->pages.has_sweep()) continue;
+        const KernelPages& pages = inode->pages;
+        if (!pages.is_covered()) continue;
         if (!inode->opens.has_mappers()) {
-            if (!inode->opens.is_only_executed()) give_up(inode);
+            if (!pages.has_sweep() && !inode->opens.is_only_executed()) give_up(inode);
         } else if (may_evict) {
             ++evictions_;
-            files_.act(ino, PageAction::evict, [this](bool) { --evictions_; });
+            files_.act(ino, PageAction::evict, [this, inode = inode](bool) {
+                --evictions_;
+                sweep_unless_stored(inode);
+            });
         }
     }
+}
+
+// Only a collection shows that no program has stored into the pages.
+void Pages::sweep_unless_stored(const InodePtr& inode) {
+    const auto is_due = [this, inode] {
+        const KernelPages& pages = inode->pages;
+        return !meta_.lease_valid() && pages.is_covered() && !pages.has_sweep() &&
+               !pages.has_stores();
+    };
+    if (!is_due() || inode->pages.is_collecting()) return;
+    collect(inode, [=, this] {
+        if (is_due()) give_up(inode);
+    });
 }
 
 // A file with stores keeps its lease: a direct read may have pinned one of its pages.

@@ -199,6 +199,7 @@ private:
     bool may_yield(const Inode& inode) const;
     void prepare_yield(const InodePtr& inode, uint64_t recall, Task agreed, Task refused);
     void evict_expired();
+    void sweep_unless_stored(const InodePtr& inode);
     void take_back(const InodePtr& inode, Task gone = {});
     void take_back_end(const InodePtr& inode, Task gone);  // the pages behind the prefix lease
     void end_batch(const InodePtr& inode);

@@ -145,6 +145,7 @@ def cut_off(lab, _size):
     metads = [process.pid for name, process in lab.running.items() if name.startswith("master")]
     expires("cut off", metads, "rb", is_mapped=True)
     expires("cut off writer", metads, "r+b", is_mapped=False)
+    expires("cut off mapping writer", metads, "r+b", is_mapped=True)
 
 
 def stopped_client(_lab, _size):

@@ -235,8 +235,19 @@ TEST_CASE("kept pages: they go when the session's leases expire") {
         REQUIRE(t.cluster.run_until([&] { return !t.local.vfs->status().lease_valid; }));
         t.cluster.run_for(10 * kMillisecond);
         CHECK((t.evictions > 0) == (flags == 2));
-        CHECK(t.kept == (flags == 0 ? 0 : t.kSize));
+        CHECK(t.kept == (flags == OpenMode::kExecute ? t.kSize : 0));
     }
+}
+
+TEST_CASE("kept pages: those of a file with stores are only evicted when the leases expire") {
+    CachedFile t(2);
+    t.is_dirty = true;
+    t.local.cut_off();
+    REQUIRE(t.cluster.run_until([&] { return !t.local.vfs->status().lease_valid; }));
+    t.cluster.run_for(2 * kSecond);
+    CHECK(!t.is_dirty);
+    CHECK(t.evictions > 1);
+    CHECK(t.kept == t.kSize);
 }
 
 }  // namespace
