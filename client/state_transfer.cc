@@ -209,7 +209,7 @@ void StateTransfer::continue_after_crash(const InodePtr& inode) {
     if (inode->last_attr.mode != 0) inode->pages.served_unleased(inode->last_attr.data_version);
     mount_.pages.drop_inherited(inode);
     mount_.known_names_.getattr({}, inode->ino, [inode](const MetaAnswer& answer) {
-        if (answer.reply.attr && !inode->held) inode->last_attr = to_attr(*answer.reply.attr);
+        if (answer.reply.attr && !inode->held) inode->learn_unleased(to_attr(*answer.reply.attr));
     });
 }
 

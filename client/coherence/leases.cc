@@ -216,10 +216,7 @@ void Leases::take(const InodePtr& inode, uint64_t returns_then, const wire::Meta
     // The leader may believe that we hold what was void before it came: it asks when it matters.
     if (!inode->lease.accepts_grant(reply.grant_number, returns_then)) return;
     if (reply.lease == wire::LeaseMode::none) {
-        if (inode->lease.held() || !reply.attr) return;
-        if (reply.attr->data_version != inode->last_attr.data_version)
-            inode->unwritten.output_ended();
-        inode->last_attr = to_attr(*reply.attr);
+        if (!inode->lease.held() && reply.attr) inode->learn_unleased(to_attr(*reply.attr));
         return;
     }
     ++inode->serial;

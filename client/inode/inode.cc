@@ -68,8 +68,7 @@ void Inode::adopt_grant(const wire::MetaReplyT& reply, bool shared) {
     const bool had_pages = has_exclusive_pages() && !retained.is_unknown();
     if (held) retained.lease_ended(PageVersion::of(held->attr));
     lease.granted(reply.lease, shared, ChunkSpan::of(reply), reply.first_byte);
-    const uint64_t known_version = (held ? held->attr : last_attr).data_version;
-    if (lease.partial() || !reply.attr || reply.attr->data_version != known_version)
+    if (lease.partial() || !reply.attr || reply.attr->data_version != known_data_version())
         unwritten.output_ended();
     if (lease.partial()) unwritten.leave_log();
     if (!again) {
@@ -137,6 +136,11 @@ void Inode::learn(const wire::AttrT& attr) {
     if (dirty()) return;
     held->size = size;
     held->mtime = FileTime(attr.mtime);
+}
+
+void Inode::learn_unleased(const Attr& attr) {
+    if (attr.data_version != last_attr.data_version) unwritten.output_ended();
+    last_attr = attr;
 }
 
 void Inode::wake_readers() {

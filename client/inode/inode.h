@@ -86,6 +86,8 @@ struct Inode {
         const bool is_ours = lease.writes_from_start() || lease.yielded() == wire::LeaseMode::write;
         return has_exclusive_pages() && is_ours && opens.has_mappers();
     }
+    uint64_t known_data_version() const { return (held ? held->attr : last_attr).data_version; }
+    void learn_unleased(const Attr& attr);  // requires: no lease
     std::optional<PageVersion> page_version() const { return retained.version(clean_version()); }
     std::optional<PageVersion> clean_version() const;  // of the leased file, if all is committed
     void pages_diverged();                             // from the file: none of them may stay

@@ -79,6 +79,9 @@ void Journal::add_missing_records() {
         file.state = {};
         files.push_back(file.inode);
     }
+    for (const auto& [ino, output] : outputs_) {
+        if (output.id == RecordStore::kMissing) files.push_back(output.inode);
+    }
     for (const InodePtr& inode : files) file_changed(inode);
     for (const auto& [ino, records] : locks_) {
         if (std::ranges::count(records, RecordStore::kMissing) > 0) record_locks(ino);
@@ -256,7 +259,6 @@ Journal::FileState Journal::FileState::of(const Inode& inode) {
             changes.mark(),
             inode.lease.shared(),
             changes.was_closed_early(),
-            changes.is_output(),
             inode.held->gathered,
             inode.held->requested};
 }
@@ -267,10 +269,28 @@ Journal::JournaledFile* Journal::find(const Inode& inode) {
     return found == files_.end() || found->second.inode.get() != &inode ? nullptr : &found->second;
 }
 
+// An output outlasts its write lease, for as long as nobody else writes the file.
+void Journal::record_output(const File& inode, bool is_leased) {
+    const auto known = outputs_.find(inode->ino);
+    const bool is_known = known != outputs_.end() && known->second.inode == inode;
+    if (!inode->unwritten.is_output() || inode->opens.handles() == 0 || inode->is_lost()) {
+        if (is_known) store_.erase(outputs_.extract(known).mapped().id);
+        return;
+    }
+    const uint64_t version = is_leased ? 0 : inode->known_data_version();
+    Output& output = outputs_[inode->ino];
+    if (is_known && output.data_version == version && output.id != RecordStore::kMissing) return;
+    output.inode = inode;
+    wire::JournalRecordT record = record_of(wire::JournalKind::output, inode->ino);
+    record.data_version = output.data_version = version;
+    replace(&output.id, record);
+}
+
 // A successor takes an exposure without a record for a loss, so the record stays until it ends.
 void Journal::file_changed(const File& inode) {
-    const bool is_leased = inode->lease.writes() || inode->lease.forgotten();
-    if (!is_leased || !inode->held || inode->is_lost()) {
+    const bool is_leased = (inode->lease.writes() || inode->lease.forgotten()) && inode->held;
+    if (!is_leased || inode->is_lost()) {
+        record_output(inode, false);
         JournaledFile* file = find(*inode);
         if (!file || (!inode->is_lost() && mount_.losses().has_exposed_data(inode->ino))) return;
         const Transaction all(*this);
@@ -282,8 +302,9 @@ void Journal::file_changed(const File& inode) {
     }
     JournaledFile& file = files_[inode->ino];
     const FileState state = FileState::of(*inode);
-    if (file.inode == inode && state == file.state) return;
+    if (file.inode == inode && state == file.state) return record_output(inode, true);
     const Transaction all(*this);
+    record_output(inode, true);
     if (std::exchange(file.inode, inode) != inode) drop_writes(file, UINT64_MAX);
     file.state = state;
     wire::JournalRecordT record = record_of(wire::JournalKind::file, inode->ino);

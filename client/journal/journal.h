@@ -85,7 +85,6 @@ private:
         PendingMark mark = PendingMark::ending;
         bool is_shared = false;
         bool is_closed = false;
-        bool is_output = false;
         SetAttrs gathered;
         SetAttrs requested;
 
@@ -105,6 +104,11 @@ private:
         uint64_t space = 0;    // of those
         uint64_t covered = 0;  // by the commit under way
     };
+    struct Output {
+        InodePtr inode;
+        Id id = 0;
+        uint64_t data_version = 0;
+    };
     struct Entry {
         Id id = 0;
         uint64_t covered = 0;
@@ -120,6 +124,7 @@ private:
     Id add(const wire::JournalRecordT& record, View data = {});
     void replace(Id* id, const wire::JournalRecordT& record, View data = {});
     JournaledFile* find(const Inode& inode);
+    void record_output(const File& inode, bool is_leased);
     uint64_t covered_by(const wire::MutationOpUnion& op) const;
     void drop_writes(JournaledFile& file, uint64_t last_change);
     void set_aside(JournaledFile& file);
@@ -138,6 +143,7 @@ private:
     std::array<Id, kSlotsPerSession> slots_ = {};
     std::map<uint64_t, Entry> entries_;
     std::unordered_map<InodeId, JournaledFile> files_;
+    std::unordered_map<InodeId, Output> outputs_;
     std::map<InodeId, std::vector<Id>> locks_;
     std::map<std::pair<RequestId, Effect>, KnownOutcome> outcomes_;
     std::set<RequestId> inherited_;

@@ -56,6 +56,7 @@ bool add_record(const Buffer& bytes, JournalContents* contents) {
             break;
         case wire::JournalKind::lock: contents->locks.push_back(std::move(*record)); break;
         case wire::JournalKind::outcome: contents->outcomes.push_back(std::move(*record)); break;
+        case wire::JournalKind::output: contents->outputs[ino] = record->data_version; break;
         case wire::JournalKind::none: return false;
     }
     return true;

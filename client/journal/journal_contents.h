@@ -42,6 +42,7 @@ struct JournalContents {
     std::vector<File> set_aside;              // lost files, which may have no recovery copy yet
     std::vector<wire::JournalRecordT> locks;  // their changes, oldest first
     std::vector<wire::JournalRecordT> outcomes;
+    std::map<InodeId, uint64_t> outputs;  // and their data versions
     uint32_t faults = 0;
 };
 

@@ -52,7 +52,6 @@ void restore_lease(const wire::JournalFileT& saved, Inode& inode) {
     held.requested = restored_attrs(saved.requested.get());
     if (saved.mark == static_cast<uint8_t>(PendingMark::in_force)) inode.unwritten.mark_pending();
     if (saved.mark == static_cast<uint8_t>(PendingMark::kept)) inode.unwritten.keep_mark();
-    if (saved.is_output) inode.unwritten.output_began();
 }
 
 // The changes without bytes, up to the moment of the file's record.
@@ -110,7 +109,6 @@ wire::JournalFileT describe_file(const Inode& inode) {
     saved.committed = inode.unwritten.committed();
     saved.mark = static_cast<uint8_t>(inode.unwritten.mark());
     saved.is_closed = inode.unwritten.was_closed_early();
-    saved.is_output = inode.unwritten.is_output();
     saved.mtime = held.mtime.bits();
     saved.is_mtime_changed = held.mtime_changed;
     saved.changed_at_ns = held.changed_at;

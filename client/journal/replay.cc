@@ -62,6 +62,7 @@ void Replay::restore(JournalContents& contents) {
     restore_locks(contents);
     add_pending_files(contents);
     restore_files(contents);
+    restore_outputs(contents);
     restore_log(contents);
     repeat_mutations(contents);
     std::map<InodeId, uint64_t> last_changes;  // of names; a write-back ends no exposure of them
@@ -126,6 +127,16 @@ void Replay::restore_files(JournalContents& contents) {
                 saved.state.lease == wire::JournalLease::lost ? Reclaim::buffered : Reclaim::all);
         if (saved.state.is_closed) mount_.acks_.inherit_closed(inode);
         mount_.flusher_.account(inode);
+    }
+}
+
+void Replay::restore_outputs(const JournalContents& contents) {
+    for (const auto& [ino, data_version] : contents.outputs) {
+        const InodePtr inode = mount_.inodes_.find(ino);
+        if (!inode) continue;
+        if (!inode->held) inode->last_attr.data_version = data_version;
+        inode->unwritten.output_began();
+        journal_.file_changed(inode);
     }
 }
 

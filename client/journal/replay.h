@@ -42,6 +42,7 @@ private:
     static void salvage_files(Mount& mount, const std::vector<JournalContents::File>& files);
     void restore_locks(const JournalContents& contents);
     void restore_files(JournalContents& contents);
+    void restore_outputs(const JournalContents& contents);
     void restore_log(JournalContents& contents);
     void repeat_mutations(JournalContents& contents);
     MetaDone learning_outcome(const wire::MutationOpUnion& op, uint64_t covered);

@@ -110,13 +110,24 @@ TEST_CASE("a file that another host writes during a crash goes to the recovery d
 }
 
 TEST_CASE("an output that outlives a crash is closed by a later loss, unless it was synced (L5)") {
-    for (const bool is_synced : {false, true}) {
-        CAPTURE(is_synced);
+    for (const std::string before : {"nothing", "a reader", "fsync", "a reader and a writer"}) {
+        CAPTURE(before);
         Crashing t;
         const Crashing::File file = t.create(kRootInode, "out", Crashing::kWrite);
         t.write(file, 0, kOurs);
         t.cluster.run_for(kDirtyAgeMax);
-        if (is_synced) t.fsync(file);
+        if (before == "fsync") t.fsync(file);
+        if (before.starts_with("a reader")) {
+            CHECK(t.contents("out") == kOurs);
+            REQUIRE(t.other.set_mode(file.ino, 0600).is_ok());  // ends the write lease
+        }
+        if (before.ends_with("a writer")) {
+            const HandleId writer = t.other.open(file.ino, Crashing::kWrite)->handle;
+            REQUIRE(t.other.write(writer, 0, kOurs).is_ok());
+            REQUIRE(t.other.close(writer).is_ok());
+        }
+        const bool is_synced = before == "fsync" || before.ends_with("a writer");
+        crash_now(t);
         crash_now(t);
         t.write(file, kOurs.size(), kOurs);
         stop_for_long(t, [&] { REQUIRE(t.other.set_mode(file.ino, 0644).is_ok()); });

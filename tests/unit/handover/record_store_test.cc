@@ -94,6 +94,7 @@ struct SampleJournal {
         record(wire::JournalKind::logged, logged_mkdir()).position = 5;
         record(wire::JournalKind::lock).lock = std::make_unique<wire::SavedLockT>();
         record(wire::JournalKind::outcome).request = 9;
+        record(wire::JournalKind::output).data_version = 3;
     }
     static Bytes logged_mkdir() {
         wire::MutationT mutation;
