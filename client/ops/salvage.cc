@@ -129,12 +129,14 @@ std::string Salvage::waits_for() const {
 
 void Salvage::start() {
     const File& file = queue_.front();
-    if (file.copy) {
-        return files_.open(
-            file.owner(), file.copy, kOpenWriteOnly, [this](const Result<Opened>& opened) {
-                if (!opened && opened.code() != Errc::io) queue_.front().copy = {};
-                on_opened(opened);
-            });
+    if (file.copy) {  // a further loss may have left it incomplete
+        return files_.open(file.owner(),
+                           file.copy,
+                           kOpenWriteOnly | OpenMode::kAsStored,
+                           [this](const Result<Opened>& opened) {
+                               if (!opened && opened.code() != Errc::io) queue_.front().copy = {};
+                               on_opened(opened);
+                           });
     }
     const bool is_report = !file.changes.empty(), is_directory = S_ISDIR(file.attr.mode);
     if (is_report && file.pieces.empty()) return compose_report(0, 0);

@@ -122,6 +122,11 @@ struct Losing : MountHost, Succession {
                 is_isolated ? network.block(from, to) : network.unblock(from, to);
         }
     }
+    void block_chunkds() {  // until isolate(false)
+        sim::Cluster& servers = cluster.servers();
+        for (size_t i = 0; i < servers.chunkds(); ++i)
+            cluster.network.block(mount->id, servers.chunkd(i).id);
+    }
     void restart() {
         mount = resumed(crash());
         start_ledger();

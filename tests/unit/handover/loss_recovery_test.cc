@@ -125,6 +125,21 @@ TEST_CASE("a database recovers by itself from a crash with an open journal in a 
     CHECK(t.refused(kAuthor) == kNoCall);
 }
 
+TEST_CASE("a recovery copy that a second loss has left incomplete is written again") {
+    Losing t({.sole_writer = true});  // which creates the copy from memory
+    t.lose_closed_file(Cause::ended_session);
+    t.block_chunkds();
+    t.cluster.run_for(2 * kSecond);
+    REQUIRE(t.status().recovery_pending == 1);
+    t.isolate();
+    t.mount->lose_session();
+    t.isolate(false);
+    t.settle();
+    const InodeId top = t.other.lookup("lost+found-1000")->ino;
+    const InodeId copy = t.other.find(t.other.find(top, "dir")->ino, "new")->ino;
+    CHECK(t.elsewhere(copy) == pattern(1, kPiece));
+}
+
 TEST_CASE("a database writes to a log segment that lost data, and recycles it") {
     Losing t;
     CHECK(t.close(t.lose_open_file(Cause::restart, kReadWrite)) == Errc::io);
