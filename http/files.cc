@@ -6,7 +6,9 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <ctime>
+#include <thread>
 
 #include "client/remote/entries.h"
 #include "common/base/words.h"
@@ -17,6 +19,8 @@ namespace lumeofs::http {
 namespace {
 
 constexpr size_t kPiece = size_t{1} << 20;
+// A new session costs as much as ten small transfers, so a series of them shares one.
+constexpr std::chrono::seconds kClientKept{2};
 
 ApiAnswer file_error(const std::string& path, const Status& status) {
     if (status.code() == Errc::unavailable)
@@ -336,6 +340,7 @@ Result<Files::Use> Files::use(const std::string& volume) {
     use.fs = std::make_shared<client::RemoteFs>(forward_.key);
     LFS_TRY(use.fs->connect(options));
     fs_[volume] = use.fs;
+    std::thread([kept = use.fs] { std::this_thread::sleep_for(kClientKept); }).detach();
     return use;
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Files: /api/v1/files/PATH, through the client library as any mount does it, with the rights of
 // the daemon's user. Memory is bounded: eight transfers, a piece each, and one client for all,
-// which lives only while somebody uses it.
+// which lives for two seconds, and then while somebody uses it.
 //
 // An upload is written to an unnamed file, synced and linked: it is there whole, or not at all.
 // A small one takes a single commit.
