@@ -260,16 +260,17 @@ void Pages::evict_expired() {
     }
 }
 
-// Only a collection shows that no program has stored into the pages.
+// Only a write-back shows that no program has stored into the pages. A successor that has yet to
+// attach keeps what it has inherited.
 void Pages::sweep_unless_stored(const InodePtr& inode) {
     const auto is_due = [this, inode] {
         const KernelPages& pages = inode->pages;
-        return !meta_.lease_valid() && pages.is_covered() && !pages.has_sweep() &&
-               !pages.has_stores();
+        return !meta_.lease_valid() && meta_.lease_until() != 0 && pages.is_covered() &&
+               !pages.has_sweep() && !pages.has_stores();
     };
-    if (!is_due() || inode->pages.is_collecting()) return;
-    collect(inode, [=, this] {
-        if (is_due()) give_up(inode);
+    if (!is_due()) return;
+    files_.act(inode->ino, PageAction::write_back, [=, this](bool is_done) {
+        if (is_done && is_due()) give_up(inode);
     });
 }
 

@@ -21,8 +21,9 @@ struct CachedFile {
         local.vfs->set_kernel(forget, forget);
         KernelFiles files;
         files.act = [this](InodeId, PageAction action, const auto& done) {
-            action == PageAction::evict ? void(++evictions) : write_back();
-            local.loop.post([done] { done(true); });
+            const bool evicts = action == PageAction::evict, is_done = evicts || can_write_back;
+            if (is_done) evicts ? void(++evictions) : write_back();
+            local.loop.post([=] { done(is_done); });
         };
         local.vfs->parts().pages.set_kernel_files(std::move(files));
         ino = remote.written("f", pattern(1, kSize));
@@ -66,6 +67,7 @@ struct CachedFile {
     InodeId ino;
     HandleId handle = 0;
     const Bytes page = pattern(2, kBlockSize);  // that a program has stored, if `is_dirty`
+    bool can_write_back = true;
     bool is_dirty = false, keeps_storing = false;
     uint64_t kept = 0;  // the kernel has its pages up to here
     int evictions = 0;
@@ -242,10 +244,12 @@ TEST_CASE("kept pages: they go when the session's leases expire") {
 TEST_CASE("kept pages: those of a file with stores are only evicted when the leases expire") {
     CachedFile t(2);
     t.is_dirty = true;
+    SUBCASE("a write-back shows them") {}
+    SUBCASE("the client cannot ask") { t.can_write_back = false; }
     t.local.cut_off();
     REQUIRE(t.cluster.run_until([&] { return !t.local.vfs->status().lease_valid; }));
     t.cluster.run_for(2 * kSecond);
-    CHECK(!t.is_dirty);
+    CHECK(t.is_dirty == !t.can_write_back);
     CHECK(t.evictions > 1);
     CHECK(t.kept == t.kSize);
 }
