@@ -134,7 +134,8 @@ void Losses::released(const Handle& file) {
 }
 
 void Losses::renamed(InodeId ino, const Location& from) {
-    const LossTable::Range exposures = exposed_.of(LossKind::data, ino);
+    LossTable::Range exposures = exposed_.of(LossKind::data, ino);
+    if (exposures.empty()) exposures = exposed_.of(LossKind::appends, ino);
     if (exposures.empty() || std::ranges::any_of(exposures, is_former_name)) return;
     const auto [key, entry] = *exposures.begin();
     if (key.handle == 0)
@@ -169,8 +170,9 @@ void Losses::data_renumbered(const Inode& inode) {
 void Losses::removed(InodeId ino) {
     discarded(ino, counts_);
     for (const LossKind kind : {LossKind::data, LossKind::appends}) {
-        exposed_.erase_if(exposed_.of(kind, ino),
-                          [](const auto& key, const auto&) { return key.handle == 0; });
+        exposed_.erase_if(exposed_.of(kind, ino), [](const auto& key, const auto&) {
+            return key.handle == 0 || key.thread != 0;
+        });
         stop_fencing(exposed_, kind, ino);
     }
 }
@@ -306,10 +308,12 @@ bool Losses::is_fenced_only_for(const Caller& caller, InodeId ino) const {
     });
 }
 
-InodeId Losses::renamed_from(const Location& name) const {
+InodeId Losses::renamed_from(const Caller& caller, const Location& name) const {
     const LossKey wanted = with_name({}, name);
     for (const auto& [key, fence] : lost_.of(LossKind::fence)) {
-        if (key.handle == wanted.handle && key.thread == wanted.thread) return key.ino;
+        if (key.handle == wanted.handle && key.thread == wanted.thread &&
+            binds(policy_, key.author, caller.author))
+            return key.ino;
     }
     return {};
 }

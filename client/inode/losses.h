@@ -75,8 +75,8 @@ public:
     // --- the rule. `subject` is the file that is removed, named or read, if that is known,
     // and `redone` the lost file that the call helps to save again (L6).
     Status admit(const Caller& caller, Act act, InodeId subject = {}, InodeId redone = {});
-    InodeId renamed_from(const Location& name) const;      // a file with a fence, or 0
-    InodeId former_directory(const Caller& caller) const;  // of such a file that fences it
+    InodeId renamed_from(const Caller& caller, const Location& name) const;  // it fences the caller
+    InodeId former_directory(const Caller& caller) const;  // of such a file; 0: none
     const LossEntry* mark_of(InodeId ino) const { return lost_.find({LossKind::mark, ino}); }
     bool is_marked(InodeId ino) const { return mark_of(ino) != nullptr; }
     bool has(LossKind kind) const { return !lost_.of(kind).empty(); }

@@ -259,13 +259,14 @@ void Attributes::set_size_in_order(const Caller& caller,
         if (Status data = losses.check_data_since(before); !data.is_ok()) return done(data);
         changes_.acks().after_log([=, this, &losses] {
             if (Status log = losses.check_names_since(before); !log.is_ok()) return done(log);
-            if (inode && inode->is_lost() && inode->opens.handles() > 0)
-                return done(Status(Errc::io, "earlier changes were lost"));
-            const std::optional<Attr> attr = known(caller, ino);
-            if (attr && *attrs.size >= attr->size) return set_size(caller, ino, attrs, done);
-            changes_.admit_truncation(caller, ino, [=, this](const Status& may) {
+            const StatusDone admitted = [=, this](const Status& may) {
+                if (inode && inode->is_lost() && inode->opens.handles() > 0)
+                    return done(Status(Errc::io, "earlier changes were lost"));
                 may.is_ok() ? set_size(caller, ino, attrs, done) : done(may);
-            });
+            };
+            const std::optional<Attr> attr = known(caller, ino);
+            attr&&* attrs.size >= attr->size ? admitted({})
+                                             : changes_.admit_truncation(caller, ino, admitted);
         });
     };
     if (!changes_.acks().wait_for_closed_data({}, go_on)) go_on();

@@ -101,7 +101,8 @@ Changes::Phase Changes::check(const ChangePtr& change) {
         may = change->op.AsUnlink() ? losses.admit(change->caller, *act, change->victim)
                                     : losses.admit(change->caller, *act, {}, change->victim);
         if (const std::optional<Location> name = may.is_ok() ? std::nullopt : file_of(change->op))
-            may = losses.admit(change->caller, *act, {}, losses.renamed_from(*name));
+            may =
+                losses.admit(change->caller, *act, {}, losses.renamed_from(change->caller, *name));
         if (!may.is_ok() && !change->victim && find_victim(change, may)) return Phase::suspended;
     }
     if (!may.is_ok()) {
@@ -238,7 +239,7 @@ void Changes::admit_truncation(const Caller& caller, InodeId ino, const StatusDo
     meta_.query({}, op, [=, &losses](const MetaAnswer& answer) {
         const Bytes& path = answer.reply.data;
         if (path.empty()) return done(may);
-        const InodeId redone = losses.renamed_from({dir, {path.begin() + 1, path.end()}});
+        const InodeId redone = losses.renamed_from(caller, {dir, {path.begin() + 1, path.end()}});
         done(losses.admit(caller, Losses::Act::remove, ino, redone));
     });
 }

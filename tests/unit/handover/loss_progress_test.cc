@@ -86,9 +86,7 @@ void lose_renamed_file(
     Losing& t, Cause cause, const Task& also = [] {}) {
     t.as(kAuthor);
     const HandleId handle = t.create_new(t.dir, kWriteOnly);
-    sim::Cluster& servers = t.cluster.servers();
-    for (size_t i = 0; i < servers.chunkds(); ++i)
-        t.cluster.network.block(t.mount->id, servers.chunkd(i).id);
+    t.block_chunkds();
     t.append(handle);
     REQUIRE(t.close(handle) == Errc::ok);
     REQUIRE(t.mount->rename(t.dir, "new", t.dir, "state").is_ok());
@@ -117,6 +115,16 @@ TEST_CASE("a service saves the file again that it had renamed before its loss (L
         CHECK(t.elsewhere(t.other.find(t.dir, "state")->ino) == pattern(2, kPiece));
         CHECK(t.refused(kAuthor) == kNoCall);
     }
+}
+
+TEST_CASE("the former name of a lost file counts only for its own author (L6)") {
+    Losing t;
+    lose_renamed_file(t, Cause::ended_session);
+    t.as({kOtherService, kAuthor.uid});
+    client::Losses& losses = t.mount->vfs->parts().losses();
+    const client::Location name{t.parent, "new"};
+    CHECK(!losses.renamed_from(t.mount->caller, name));
+    CHECK(losses.renamed_from(t.as(kAuthor).caller, name) == t.file);
 }
 
 TEST_CASE("an author that has lost more cannot use the former name of a lost file (L6)") {
