@@ -7,8 +7,8 @@
 
 #include <algorithm>
 #include <chrono>
+#include <condition_variable>
 #include <ctime>
-#include <thread>
 
 #include "client/remote/entries.h"
 #include "common/base/words.h"
@@ -340,8 +340,19 @@ Result<Files::Use> Files::use(const std::string& volume) {
     use.fs = std::make_shared<client::RemoteFs>(forward_.key);
     LFS_TRY(use.fs->connect(options));
     fs_[volume] = use.fs;
-    std::thread([kept = use.fs] { std::this_thread::sleep_for(kClientKept); }).detach();
+    kept_.push_back(use.fs);
     return use;
+}
+
+// In a thread of its own, because the end of a session waits for the cluster.
+void Files::release_kept(const std::stop_token& stop) {
+    std::condition_variable_any never;
+    while (!stop.stop_requested()) {
+        std::vector<std::shared_ptr<client::RemoteFs>> released;  // after the unlock
+        std::unique_lock lock(mutex_);
+        never.wait_for(lock, stop, kClientKept, [] { return false; });
+        released.swap(kept_);
+    }
 }
 
 std::unique_ptr<Exchange> Files::exchange(const ApiRequest& request,
