@@ -3,6 +3,7 @@
 // single-thread: the loop.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <utility>
 
@@ -13,23 +14,23 @@ namespace lumeofs::metad {
 
 class IdleProbe {
 public:
-    IdleProbe(FileSystem& fs, Loop& loop, const std::string& dir)
+    IdleProbe(FileSystem& fs,
+              Loop& loop,
+              const std::string& dir,
+              std::function<void(const Status&)> on_failure)
         : fs_(fs),
           loop_(loop),
           path_(dir + "/probe"),
           written_at_(loop.now()),
-          queue_(loop,
-                 fs.make_workers(loop, dir),
-                 {[this](const Status& why) { failure_ = why; }, [] {}}) {}
+          queue_(loop, fs.make_workers(loop, dir), {std::move(on_failure), [] {}}) {}
 
-    // Called regularly with the last command's index. Returns the failure of an earlier probe.
-    Status tick(uint64_t applied) {
+    // Called regularly with the last command's index.
+    void tick(uint64_t applied) {
         if (std::exchange(applied_, applied) != applied) written_at_ = loop_.now();
         if (loop_.now() - written_at_ >= kIdleFor && !queue_.is_writing()) {
             written_at_ = loop_.now();
             queue_.write({[&fs = fs_, path = path_] { return probe_disk(fs, path); }});
         }
-        return failure_;
     }
 
 private:
@@ -40,7 +41,6 @@ private:
     const std::string path_;
     uint64_t applied_ = 0;
     Nanos written_at_;
-    Status failure_;
     DiskQueue queue_;
 };
 

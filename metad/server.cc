@@ -215,12 +215,13 @@ Status MetadServer::start(const std::function<void()>& free_port) {
     if (env_.http) LFS_TRY(start_http());
     first_->start(*server_);
     volumes_->start();
-    const auto probe = std::make_shared<IdleProbe>(env_.fs, env_.loop, config_.data_dir);
+    const auto probe =
+        std::make_shared<IdleProbe>(env_.fs, env_.loop, config_.data_dir, env_.on_failure);
     checkpoint_timer_.repeat(kCheckpointEvery, [this, probe] {
         Status status = find_directory();
         if (status.is_ok()) status = measure_disk();
-        if (status.is_ok()) status = probe->tick(state().applied().value);
         if (!status.is_ok()) return env_.on_failure(status);
+        probe->tick(state().applied().value);
         use_disk();
         if (is_short_of_resources(env_.fs, config_.data_dir))
             for_each_replica([](Replica& one) { one.raft().note_cannot_accept(); });
