@@ -76,7 +76,8 @@ Status mount_cluster(const std::string& dir, const DevShape& shape, Nanos patien
     if (is_mounted(shape.mount) && mount_pid(dir, shape) == 0) detach(shape.mount);
     LFS_TRY(make_directories(shape.mount));
     pid_t pid = mount_pid(dir, shape);
-    if (pid == 0) {
+    const bool was_running = pid != 0;  // it may be starting, or ending after an unmount
+    if (!was_running) {
         LFS_ASSIGN(pid, start_program({mount_command(dir, shape), log_file(dir)}));
         if (!write_whole_file(pid_file(dir), std::to_string(pid) + "\n")) {
             end_process(pid, kSecond);
@@ -86,6 +87,7 @@ Status mount_cluster(const std::string& dir, const DevShape& shape, Nanos patien
     Status status;
     while (status.is_ok() && !is_mounted(shape.mount)) {
         if (wait_for_end(pid, 20 * kMillisecond)) {
+            if (was_running) return mount_cluster(dir, shape, deadline - time_now());
             status = Status(Errc::io,
                             "the mount process exited; the end of " + log_file(dir) + ":\n" +
                                 tail_of(log_file(dir), 10));

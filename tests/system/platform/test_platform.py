@@ -82,6 +82,11 @@ def test_the_owner_mounts_again_without_naming_a_key():
         cat again/f; fusermount3 -u again""", "^text$")
 
 
+def test_up_mounts_again_while_the_last_client_is_ending():
+    sh(f"{UP}; echo text > cluster/mnt/f; exec 3< cluster/mnt/f; umount -l cluster/mnt; "
+       f"timeout 2 tail -f /dev/null & exec 3<&-; {UP}; cat cluster/mnt/f", "^text$")
+
+
 def test_a_directory_with_another_use_keeps_its_mode_and_files():
     sh(f"mkdir -m 755 cluster; touch cluster/notes; {UP}; {WRITE_AND_READ}")
     sh("stat -c %a cluster", "^755$")
