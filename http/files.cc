@@ -12,6 +12,7 @@
 
 #include "client/remote/entries.h"
 #include "common/base/words.h"
+#include "common/wire/gateway_session.h"
 #include "http/access.h"
 #include "http/conditions.h"
 
@@ -332,7 +333,7 @@ Result<Files::Use> Files::use(const std::string& volume) {
     if ((use.fs = fs_[volume].lock())) return use;
     client::ClientOptions options;
     options.metads = {metad_};
-    options.mount_path = "lumeofs-http";
+    options.mount_path = wire::kHttpClient;
     options.volume = volume;
     options.soft = true;
     options.read_ahead_max = 4 * kPiece;

@@ -100,7 +100,7 @@ void Salvage::report(const NameLog::Entry& entry) {
 }
 
 void Salvage::enqueue(File file) {
-    if (options_.mount_path == wire::kGatewayClient) return;
+    if (wire::is_disposable_session(options_.mount_path)) return;
     queue_.push_back(std::move(file));
     if (queue_.size() > 1) return;
     progressed_at_ = loop_.now();

@@ -72,7 +72,7 @@ void DormantSessions::on_silent(SessionId id) {
         return;
     }
     const auto row = leader_.state.session(id);
-    if (session->evicted || (row && row->mount == wire::kGatewayClient) ||
+    if (session->evicted || (row && wire::is_disposable_session(row->mount)) ||
         (session->known && !session->outage.resumes))
         return fencing_.end(id, "it has been silent for too long");
     if (session->lapse != Lapse::committed) return fencing_.lapse(id);

@@ -41,10 +41,15 @@ struct GatewayAndMount {
 
 TEST_CASE_FIXTURE(GatewayAndMount, "gateway sessions: a fenced one ends, and saves nothing") {
     bool is_gateway = true, changes_leader = false;
+    std::optional<Namer> http;
     SUBCASE("under one leader") {}
+    SUBCASE("and so does one of the HTTP file API") {
+        http.emplace(cluster, 3, options_for(wire::kHttpClient));
+    }
     SUBCASE("under a leader that has never heard from it") { changes_leader = true; }
     SUBCASE("unlike that of a mount") { is_gateway = false; }
-    Namer &silent = is_gateway ? gateway : mount, &other = is_gateway ? mount : gateway;
+    Namer& disposable = http ? *http : gateway;
+    Namer &silent = is_gateway ? disposable : mount, &other = is_gateway ? mount : gateway;
     const uint64_t session = silent.vfs->status().session;
 
     // Like a PUT and a part in progress: an unnamed and a named file, each with unsynced data.
