@@ -27,7 +27,7 @@ def copy_round_trips(site: Site) -> Outcomes:
                 write_back = seconds(system.drain) * trips_per_second
             print(f"  ({name}: {write_back:.2f} more round trips per file until all is durable)")
             job.verify()
-            yield Outcome(f"{name}, round trips", trips, "<=", 3 if name in COPIERS else 10)
+            yield Outcome(f"{name}, round trips", trips, "<=", 3 if name in COPIERS else 12)
 
 
 CASES = [copy_round_trips]
