@@ -57,6 +57,7 @@ void Promises::tick() {
             watched.sessions_lost = client.vfs->status().sessions_lost;
         }
         touch(watched, client, now);
+        note_chunkd_cuts(watched, client, now);
         sessions(watched, client, now);
         probe(watched, client, now);
         if (cluster_.data_must_be_answered) data(client);
@@ -110,6 +111,18 @@ void Promises::touch(Watched& watched, const Process& client, Nanos now) {
     if (missed || seems_dead) watched.may_lose_until = now + kLearnsOfIt;
     if (watched.out_since != 0 && now - watched.out_since > kSilent) {
         watched.may_end_until = now + kLearnsOfIt;
+    }
+}
+
+// A client that cannot write a file back loses it to one that can, but keeps its session.
+void Promises::note_chunkd_cuts(Watched& watched, const Process& client, Nanos now) {
+    for (size_t i = 0; i < cluster_.chunkds(); ++i) {
+        const ProcessId chunkd = cluster_.chunkd(i).id;
+        if (!cluster_.network.is_blocked(client.id, chunkd) &&
+            !cluster_.network.is_blocked(chunkd, client.id))
+            continue;
+        if (now - std::exchange(watched.chunkd_cut_at, now) > kTold) watched.chunkd_cut_since = now;
+        if (now - watched.chunkd_cut_since > kSilent) watched.may_lose_until = now + kLearnsOfIt;
     }
 }
 

@@ -33,6 +33,7 @@ private:
         Nanos in_since = 0;        // 0: out of touch
         Nanos may_end_until = 0;   // it was silent for long
         Nanos may_lose_until = 0;  // a leader was new and did not hear it: others took files
+        Nanos chunkd_cut_since = 0, chunkd_cut_at = 0;  // first and last seen, without a long gap
         uint64_t session = 0;
         // The probe: a directory of its own in which it makes and removes another.
         InodeId home;
@@ -44,6 +45,7 @@ private:
         Lifetime lifetime;
     };
     void touch(Watched& watched, const Process& client, Nanos now);
+    void note_chunkd_cuts(Watched& watched, const Process& client, Nanos now);
     void sessions(Watched& watched, const Process& client, Nanos now);
     void probe(Watched& watched, Process& client, Nanos now);
     void ask(Watched& watched, Process& client);
