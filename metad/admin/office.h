@@ -10,6 +10,8 @@
 
 namespace lumeofs::metad {
 
+class ChangedDirectories;
+
 struct Office {
     Here& here;
     const LeaderParts parts;
@@ -27,6 +29,8 @@ struct Office {
     NodeId newest_metad = {};                         // that was enrolled; it may be no member yet
     std::map<uint64_t, uint32_t> jobs_recorded = {};  // in this hour, by key
     Nanos jobs_counted_since = 0;
+    // Of the latest snapshot diffs, by their two views.
+    std::map<std::pair<uint64_t, uint64_t>, std::shared_ptr<ChangedDirectories>> diff_scans = {};
 };
 
 // A callback for Leader::propose(): continues with `then`, or answers the request with the error.

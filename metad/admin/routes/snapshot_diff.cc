@@ -13,6 +13,7 @@ namespace {
 
 constexpr size_t kDiffCursorHead = 6;  // numbers before the levels
 constexpr size_t kDiffPathBytesPerPage = 256 * 1024;
+constexpr size_t kDiffsRemembered = 4;
 
 std::string diff_cursor(const TreeDiff& diff) {
     std::vector<uint64_t> numbers{diff.top.value,
@@ -62,6 +63,18 @@ Json change_json(const TreeChange& change, const std::string& top) {
             {"fields", std::vector<Json>(change.fields.begin(), change.fields.end())}};
 }
 
+// A later page uses the scan of the latest first page, which is at least as new as its own. If that
+// is gone, it walks the whole tree, so each diff ends.
+void attach_changed_directories(Office& at, bool is_first_page, TreeDiff* diff) {
+    const std::pair views(diff->from, diff->to);
+    auto& scans = at.diff_scans;
+    if (is_first_page) {
+        if (scans.size() == kDiffsRemembered) scans.erase(scans.begin());
+        scans[views] = std::make_shared<ChangedDirectories>(diff->top, diff->from, diff->to);
+    }
+    if (const auto scan = scans.find(views); scan != scans.end()) diff->changed = scan->second;
+}
+
 void answer_diff(Leader& leader,
                  const TreeDiff& start,
                  const std::string& top,
@@ -80,6 +93,8 @@ void answer_diff(Leader& leader,
     const auto step = [=, &leader](const Task& retry) -> std::optional<bool> {
         if (!has_both_trees()) return false;
         TreeDiff& diff = page->diff;
+        if (diff.changed && !diff.changed->is_finished())
+            return diff.changed->advance(leader.state, retry) ? std::optional(true) : std::nullopt;
         TreeDiff advanced = diff;
         if (!leader.state.try_read([&] { leader.state.advance(&advanced); }, retry))
             return std::nullopt;
@@ -129,6 +144,7 @@ void compare_snapshots(Office& at, const ApiRequest& request, const ApiDone& don
             }
             if (const Status read = resume_diff(cursor, &diff); !read.is_ok())
                 return done(api_error(read));
+            attach_changed_directories(at, cursor.empty(), &diff);
             answer_diff(at.leader, diff, path, done);
         });
 }

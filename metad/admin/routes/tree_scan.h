@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shared by the routes that scan a whole tree. A request works in short steps for a limited time,
-// and its `next` holds the whole position, so the leader keeps nothing between requests.
+// and its `next` holds the whole position, so the leader needs nothing from earlier requests.
 // single-thread: the metad loop.
 #pragma once
 

@@ -31,6 +31,7 @@ RollbackRun::RollbackRun(Leader& leader,
       names_(names),
       top_(top),
       plan_(leader.state, top, target, saved),
+      changed_(top, target, saved),
       ended_(std::move(ended)) {}
 
 void RollbackRun::later(Nanos delay, Task task) {
@@ -59,10 +60,19 @@ void RollbackRun::advance() {
     const bool has_snapshots = plan_.target.attr(top_) && plan_.saved.attr(top_);
     if (!has_snapshots) return end(Status(Errc::noent, "a snapshot that it needs was deleted"));
     if (!stopped_.is_ok()) return end(stopped_);
+    const Task again = leader_.guarded(guarded_by(weak_from_this(), [this] { start(); }));
+    if (!changed_.is_finished()) {
+        if (changed_.advance(leader_.state, again)) start();
+        return;
+    }
     if (stack_.empty()) {
         if (pass_ == Pass::sweep) return end({});
         pass_ = static_cast<Pass>(static_cast<int>(pass_) + 1);
         stack_.push_back({.live = top_, .past = top_});
+    }
+    if (const Frame& dir = stack_.back(); dir.live == dir.past && !changed_.may_differ(dir.past)) {
+        stack_.pop_back();
+        return start();
     }
     if (Frame& frame = stack_.back(); frame.entries.empty() && !frame.at_end) {
         const auto touch = [&] {
@@ -73,7 +83,6 @@ void RollbackRun::advance() {
                 plan_.target.child(frame.past, entry.name);
             }
         };
-        const Task again = leader_.guarded(guarded_by(weak_from_this(), [this] { start(); }));
         if (!leader_.state.try_read(touch, again)) return;
         if (const Status read = read_page(frame); !read.is_ok()) return end(read);
     }

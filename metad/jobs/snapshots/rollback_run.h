@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // RollbackRun: one attempt to make a live tree equal to a snapshot.
 //
-// It walks the tree three times:
+// It walks the directories below which `saved` differs from the snapshot, three times:
 //   1  Remove what the snapshot does not have anywhere. This makes room under inode quotas.
 //   2  Restore the snapshot's entries, reusing files and directories that were moved.
 //   3  Remove the remaining names, and revert the attributes of directories.
@@ -15,6 +15,7 @@
 #include <memory>
 
 #include "metad/jobs/snapshots/rollback_plan.h"
+#include "metad/namespace/reads/changed_directories.h"
 #include "metad/service/namespace_service.h"
 
 namespace lumeofs::metad {
@@ -79,6 +80,7 @@ private:
     NamespaceService& names_;
     const InodeId top_;
     RollbackPlan plan_;
+    ChangedDirectories changed_;
     Ended ended_;  // empty once it was called
     Status stopped_;
     Pass pass_ = Pass::none;

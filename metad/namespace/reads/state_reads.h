@@ -37,6 +37,8 @@ struct MirrorWalkT;
 namespace lumeofs::metad {
 
 struct Tables;
+class ChangedDirectories;
+struct OldRowScan;
 struct TreeDiff;
 
 // Grants in one layout; `next_index` of the reply is where to go on, 0 = that was all.
@@ -200,6 +202,7 @@ public:
     std::optional<std::string> path_in(const SnapshotRow& snapshot, InodeId ino);
     std::vector<wire::TreeJobT> tree_jobs(uint64_t id = 0);  // that one, or all; ascending
     void advance(TreeDiff* diff);                            // by one bounded step (tree_diff.h)
+    OldRowScan next_step(const ChangedDirectories& scan);
 
     Sums in_trash();  // of the inodes that only the trash has
     std::vector<TrashRow> trash_before(uint64_t entry, uint32_t limit);  // the newest first

@@ -136,6 +136,8 @@ private:
         const std::optional<std::string> path = walked_.path(level.dir);
         if (!row || !path) return leave_directory();
         Directory dir{*path, other_.path(level.dir).has_value()};
+        if (dir.is_in_both && diff_.changed && !diff_.changed->may_differ(level.dir))
+            return leave_directory();
         dir.has_same_names = dir.is_in_both && is_unchanged(*row);
         const bool only_descends = finds_removals_ && dir.has_same_names;
         if (only_descends && row->nlink == 2) return leave_directory();

@@ -4,13 +4,16 @@
 //
 // The first pass walks the old tree and finds the removals; the second walks the new tree and finds
 // the rest. Inodes are matched by number, and data by its chunks, so no timestamp hides a change.
-// The position is plain numbers: any leader can continue from it. Plain values.
+// Both passes skip the directories that `changed` knows to be equal. The position is plain numbers:
+// any leader can continue from it, also without `changed`. Plain values.
 #pragma once
 
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "common/base/ids.h"
+#include "metad/namespace/reads/changed_directories.h"
 
 namespace lumeofs::metad {
 
@@ -36,6 +39,7 @@ struct TreeDiff {
     InodeId top;
     uint64_t from = 0, to = 0;  // views
     size_t limit = 0;           // of `changes`
+    std::shared_ptr<ChangedDirectories> changed = {};
 
     Pass pass = Pass::old_tree;
     std::vector<Level> levels = {{top}};

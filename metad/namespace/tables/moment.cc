@@ -36,7 +36,11 @@ PastStatements::PastStatements(Db& db)
                   " ORDER BY ino, idx LIMIT ?3"),
       old_pieces(db,
                  "SELECT ino, idx, chunk, born, died, rowid FROM old_map WHERE rowid>?1"
-                 " ORDER BY rowid LIMIT ?2") {}
+                 " ORDER BY rowid LIMIT ?2"),
+      previous_keep(db, "SELECT keep FROM old_inode WHERE keep<?1 ORDER BY keep DESC LIMIT 1"),
+      old_inodes(db,
+                 "SELECT rowid, ino, mode, born, died FROM old_inode INDEXED BY old_inode_keep"
+                 " WHERE keep=?1 AND rowid<?2 ORDER BY rowid DESC") {}
 
 bool is_in_snapshot(Tables& t, InodeId ino, uint64_t snapshot) {
     return t.snapshots.all().contains(snapshot) &&

@@ -31,6 +31,9 @@ struct PastStatements {
     // Pages of all pieces, of any time: ino, idx, chunk, born, died, and the number of an old row.
     Statement live_pieces;
     Statement old_pieces;
+    // The highest `keep` of old inodes below ?1; and those with one `keep`, descending.
+    Statement previous_keep;
+    Statement old_inodes;
 };
 
 bool is_in_snapshot(Tables& t, InodeId ino, uint64_t snapshot);

@@ -110,6 +110,37 @@ TEST_CASE("snapshot diff: the changes turn one random tree into the other") {
     }
 }
 
+TEST_CASE("snapshot diff and rollback: the rows that they read follow the changes") {
+    SnapshotCluster t(1, 1);
+    constexpr uint64_t kDirectories = 20, kFiles = 200;
+    for (uint64_t i = 0; i < kDirectories; ++i) {
+        const InodeId dir = t.a.mkdir(t.a.ino("/top"), std::to_string(i))->ino;
+        const InodeId deep = t.a.mkdir(dir, "deep")->ino;
+        for (uint64_t k = 0; k < (i < 2 ? 1 : kFiles); ++k)
+            REQUIRE(t.a.file(deep, std::to_string(k)).is_ok());
+    }
+    REQUIRE(t.a.hard_link("/top/0/deep/0", "/top/1/deep/link").is_ok());
+    t.snapshot("first");
+    t.snapshot("between");
+    REQUIRE(t.a.put("/top/0/deep/0", pattern(1, 10)).is_ok());
+    t.snapshot("second");
+    REQUIRE(t.ask("DELETE", "", {{"path", "/top"}, {"name", "between"}}).is_ok());
+    const auto rows_for = [&t](const Task& work) {
+        const uint64_t before = t.state().rows_read();
+        work();
+        return t.state().rows_read() - before;
+    };
+    CHECK(rows_for([&] { CHECK(changes_of(t, "first", "second", 1).size() == 2); }) < 1'000);
+    CHECK(rows_for([&] { CHECK(changes_of(t, "first", nullptr, 9).size() == 2); }) < 1'000);
+    const auto roll_back = [&] {
+        t.begin_rollback("first");
+        while (t.ask("GET", "/rollback").json["state"].text() == "running")
+            t.cluster.run_for(kSecond / 10);
+    };
+    CHECK(rows_for(roll_back) < kDirectories * kFiles);
+    CHECK(t.b.get("/top/1/deep/link").empty());
+}
+
 TEST_CASE("snapshot diff: an overwrite is found although size and mtime are the same") {
     SnapshotCluster t(1, 1);
     const Opened file = t.a.create_in(t.a.ino("/top"), "large").value();
