@@ -127,7 +127,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       xattrs(meta_, known_names_, changes, inodes_, flusher_, attributes, metadata_budget_),
       names(meta_, known_names_, changes, inodes_, attributes, files, options_),
       reader(meta_, chunks_, leases_, options_),
-      view_files(meta_, inodes_, reader, [this] { return status(); }),
+      view_files(meta_, known_names_, inodes_, reader, [this] { return status(); }),
       copier(known_names_,
              inodes_,
              flusher_,
@@ -424,6 +424,7 @@ void Mount::connect() {
         kernel().tick();
         known_names_.eviction().tick();
         names.tick();
+        view_files.tick();
         meta_.views.drop_unused();
         loss_keeper.tick();
         const uint64_t awaited = meta_.cluster_stop();

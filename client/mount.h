@@ -165,7 +165,7 @@ public:
     Holes holes;
     MetadataBudget::Account kernel_nodes{metadata_budget_, [](uint64_t) {}};
     AppendCalls appends{loop_, inodes_, pages, options_};
-    DirectoryPrefetch prefetch{metadata_budget_, known_names_, inodes_, files, reader};
+    DirectoryPrefetch prefetch{metadata_budget_, known_names_, inodes_, files, view_files, reader};
     Salvage salvage{loop_, recovery_paths_, inodes_, changes, files, writer, options_};
     LossKeeper loss_keeper{loop_, known_names_, inodes_, options_};
     LockFence lock_fence{options_, meta_, inodes_, known_names_.log(), leases_, pages, locks};

@@ -77,13 +77,17 @@ void sync_file(
 
 void open_checked(
     Mount& mount, const Caller& caller, InodeId ino, uint32_t flags, Done<Opened> done) {
-    if (ViewNumbers::is_view(ino)) return mount.view_files.open(caller, ino, flags, done);
+    const bool may_prefetch = (flags & (OpenMode::kAccess | OpenMode::kDirect)) == 0;
+    if (ViewNumbers::is_view(ino)) {
+        if (may_prefetch) mount.prefetch.opened(caller, ino);  // its batch can serve this open too
+        return mount.view_files.open(caller, ino, flags, done);
+    }
     auto open = [=, &mount, done = std::move(done)]() mutable {
         mount.files.open(caller, ino, flags, std::move(done));
     };
     const bool writes = (flags & OpenMode::kAccess) != 0;
     writes ? mount.lost_locks.after_late_close(caller.pid, std::move(open)) : open();
-    if ((flags & (OpenMode::kAccess | OpenMode::kDirect)) == 0) mount.prefetch.opened(caller, ino);
+    if (may_prefetch) mount.prefetch.opened(caller, ino);
 }
 
 wire::MakeT make_of(InodeId parent, std::string name, uint32_t mode) {

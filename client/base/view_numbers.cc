@@ -53,9 +53,10 @@ void ViewNumbers::rename(const Seen& asked, wire::MetaReplyT* reply) {
         const bool itself = view == asked.view && ino == asked.ino.value;
         return Seen{view, InodeId{ino}, made_up && !itself ? asked.ino : asked.via};
     };
-    // shown() must also know the inodes that are only listed.
+    // shown() and the name cache must also know the inodes that are only listed.
+    const bool keeps_all = is_snapshot_mount_ || !reply->kept.empty();
     const auto listed = [&](uint64_t view, uint64_t ino) {
-        return (is_snapshot_mount_ ? number(seen(view, ino)) : place_of(seen(view, ino))).value;
+        return (keeps_all ? number(seen(view, ino)) : place_of(seen(view, ino))).value;
     };
     const auto rename_attr = [&](wire::AttrT* attr) {
         if (!attr) return;
@@ -63,6 +64,7 @@ void ViewNumbers::rename(const Seen& asked, wire::MetaReplyT* reply) {
         attr->ino = number(seen(attr->view, attr->ino)).value;
     };
     rename_attr(reply->attr.get());
+    for (const auto& outcome : reply->outcomes) rename_attr(outcome->attr.get());
     for (const auto& entry : reply->entries) {
         rename_attr(entry->attr.get());
         entry->ino = listed(entry->view, entry->ino);
@@ -74,6 +76,12 @@ void ViewNumbers::count(InodeId number, int64_t more) {
     if (known == known_.end()) return;
     has_kernel_ = true;
     if ((known->second.in_kernel += more) <= 0) maybe_unused_.emplace_back(loop_.now(), number);
+}
+
+void ViewNumbers::count_cached(InodeId number, int64_t more) {
+    const auto known = known_.find(number);
+    if (known != known_.end() && (known->second.in_cache += more) == 0 && has_kernel_)
+        maybe_unused_.emplace_back(loop_.now(), number);
 }
 
 int64_t ViewNumbers::lookups(InodeId number) const {
@@ -96,7 +104,8 @@ void ViewNumbers::drop_unused() {
            now - maybe_unused_.front().first > kKeptWithoutKernel) {
         const auto known = known_.find(maybe_unused_.front().second);
         maybe_unused_.pop_front();
-        if (known == known_.end() || known->second.in_kernel > 0 || known->first == root_) continue;
+        if (known == known_.end() || known->first == root_) continue;
+        if (known->second.in_kernel > 0 || known->second.in_cache > 0) continue;
         if (now - known->second.used > kKeptWithoutKernel) {
             known_.erase(known);
         } else {

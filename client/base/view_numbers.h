@@ -6,7 +6,8 @@
 // refuse to copy a file onto itself [80 the same number in a snapshot]. A directory can be reached
 // through more than one `.snap`, and a kernel has it in one place only. So the way counts, too.
 // A mount whose root is in a snapshot has no live files, and shows programs the original numbers.
-// A number is dropped some time after the kernel has forgotten it. single-thread: the loop.
+// A number is dropped some time after the kernel and the name cache have forgotten it.
+// single-thread: the loop.
 #pragma once
 
 #include <deque>
@@ -45,7 +46,8 @@ public:
     // The inodes of the answer to a query about `asked` get their numbers.
     void rename(const Seen& asked, wire::MetaReplyT* reply);
 
-    void count(InodeId number, int64_t more);  // as the kernel counts its look-ups
+    void count(InodeId number, int64_t more);         // as the kernel counts its look-ups
+    void count_cached(InodeId number, int64_t more);  // the references from the name cache
     void drop_unused();
     size_t size() const { return known_.size(); }
 
@@ -59,6 +61,7 @@ private:
         Seen seen;
         int64_t in_kernel = 0;
         Nanos used = 0;
+        int64_t in_cache = 0;
     };
     InodeId place_of(const Seen& seen) const;
 

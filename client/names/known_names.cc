@@ -111,10 +111,15 @@ void KnownNames::lookup(const Caller& caller,
 void KnownNames::getattr(const Caller& caller, InodeId ino, MetaDone done) {
     wire::GetAttrT op;
     op.ino = ino.value;
-    auto learn = [this](const MetaAnswer& answer, uint64_t epoch) {
-        if (answer.status.is_ok()) cache_.learn(answer.reply, epoch);
-    };
-    ask(caller, op, learn, std::move(done));
+    ask(caller, op, std::bind_front(&KnownNames::learn_attr, this), std::move(done));
+}
+
+void KnownNames::layout(const Caller& caller, const wire::GetLayoutT& op, MetaDone done) {
+    ask(caller, op, std::bind_front(&KnownNames::learn_attr, this), std::move(done));
+}
+
+void KnownNames::learn_attr(const MetaAnswer& answer, uint64_t epoch) {
+    if (answer.status.is_ok()) cache_.learn(answer.reply, epoch);
 }
 
 void KnownNames::list(const Caller& caller, const wire::ReadDirT& op, MetaDone done) {
@@ -176,7 +181,7 @@ uint64_t KnownNames::listing_awaits(InodeId dir) const {
 
 Nanos KnownNames::lend_attr(const Caller& caller, const Attr& attr, Nanos most) {
     const std::optional<Attr> known = counts(caller) ? cache_.attr(attr.ino) : std::nullopt;
-    if (!known || known->version != attr.version) return 0;
+    if (!known || known->version != attr.version || ViewNumbers::is_view(attr.ino)) return 0;
     return kernel_.lend_attr(attr.ino, meta_.lease_until(), caller.pid, most);
 }
 
@@ -184,7 +189,8 @@ Nanos KnownNames::lend_name(const Caller& caller,
                             InodeId parent,
                             const std::string& name,
                             InodeId child) {
-    if (!counts(caller) || cache_.child(parent, name) != child) return 0;
+    if (!counts(caller) || ViewNumbers::is_view(parent) || cache_.child(parent, name) != child)
+        return 0;
     return kernel_.lend_name(parent, name, meta_.lease_until());
 }
 

@@ -34,7 +34,9 @@ public:
         : meta_(meta),
           log_(loop, meta, std::move(on_lost)),
           kernel_(loop),
-          eviction_(loop, meta, budget, cache_, log_, kernel_, std::move(is_open)) {}
+          eviction_(loop, meta, budget, cache_, log_, kernel_, std::move(is_open)) {
+        cache_.on_view_reference(std::bind_front(&ViewNumbers::count_cached, &meta_.views));
+    }
 
     NameCache& cache() { return cache_; }
     NameEviction& eviction() { return eviction_; }
@@ -69,6 +71,7 @@ public:
     // --- questions; what the answers say is kept as far as they allow it
     void lookup(const Caller& caller, InodeId parent, const std::string& name, MetaDone done);
     void getattr(const Caller& caller, InodeId ino, MetaDone done);
+    void layout(const Caller& caller, const wire::GetLayoutT& op, MetaDone done);  // in a view
     void list(const Caller& caller, const wire::ReadDirT& op, MetaDone done);
     // Answers `op` from a recalled listing, and asks only for the names that were added since.
     // False: there is none. `done` gets nothing if it has turned out to be of no use.
@@ -93,6 +96,7 @@ public:
     void keep_places() { cache_.keep_places(); }
     bool leads(InodeId top, InodeId ino) const { return counts({}) && cache_.leads(top, ino); }
     // For how long the kernel may keep attributes, or a name, that it is told now; 0: not at all.
+    // Nothing of a view is lent in this way, since its leases have other numbers.
     Nanos lend_attr(const Caller& caller, const Attr& attr, Nanos most = KernelView::kTime);
     Nanos lend_name(const Caller& caller, InodeId parent, const std::string& name, InodeId child);
 
@@ -110,6 +114,7 @@ private:
     static wire::MutationOpUnion any(wire::MutationOpUnion op) { return op; }
     bool may_learn_names(InodeId dir) const;
     uint64_t mutate(Change change, const Caller& caller, wire::MutationOpUnion op, MetaDone done);
+    void learn_attr(const MetaAnswer& answer, uint64_t epoch);
     // Asks, and lets `learn` keep what the answer says.
     using Learn = std::function<void(const MetaAnswer&, uint64_t epoch)>;
     template <typename T>

@@ -16,6 +16,7 @@ namespace {
 constexpr size_t kEntryOverheadBytes = 96;
 constexpr size_t kNameNodeBytes = 80;
 constexpr size_t kPlaceNodeBytes = 64;
+constexpr size_t kViewNumberBytes = 96;
 
 constexpr size_t kManyNames = 32;
 constexpr size_t kXattrRoom = kMaxXattrListBytes / 2;  // far from each limit of the leader's
@@ -35,6 +36,7 @@ NameCache::Contents& NameCache::Entry::edit() {
 }
 
 void NameCache::clear() {
+    forget_views();
     grants_.reset();
     if (places_) places_->clear();
     inodes_.clear();
@@ -50,6 +52,8 @@ NameCache::Entry& NameCache::entry_of(InodeId ino) {
     const auto [at, fresh] = inodes_.try_emplace(ino);
     if (fresh) {
         at->second.position = order_.add(ino);
+        if (ViewNumbers::is_view(ino)) ++view_entries_;
+        count_reference(ino, 1);
         charge(at->second);
     }
     return at->second;
@@ -59,9 +63,10 @@ void NameCache::charge(Entry& entry) {
     uint64_t size = sizeof(Entry) + kEntryOverheadBytes;
     if (entry.attr) size += entry.attr->xattrs.heap_bytes();
     if (const Contents* more = entry.stored.get()) {
+        const size_t per_name = kNameNodeBytes + (places_ ? kPlaceNodeBytes : 0) +
+                                (ViewNumbers::is_view(entry.position->ino) ? kViewNumberBytes : 0);
         size += sizeof(Contents) + more->name_bytes + more->listing.heap_bytes() +
-                name_heap_bytes(more->target) +
-                more->names.size() * (kNameNodeBytes + (places_ ? kPlaceNodeBytes : 0));
+                name_heap_bytes(more->target) + more->file_bytes + more->names.size() * per_name;
     }
     set_bytes(bytes_ + size - std::exchange(entry.charged_bytes, size));
     if (size > bytes_ / 2) dominant_ = entry.position->ino;
@@ -225,9 +230,16 @@ void NameCache::locate(const std::vector<InodeId>& inodes,
 
 // --- answers
 
-bool NameCache::kept(const wire::MetaReplyT& reply, InodeId ino) const {
-    return std::ranges::find(reply.kept, ino.value) != reply.kept.end() &&
-           grants_.counts(reply.grant_number, ino);
+// For a view, it also notes the leases.
+bool NameCache::kept(const wire::MetaReplyT& reply, InodeId ino) {
+    const auto counts = [&](uint64_t lease) {
+        return grants_.counts(reply.grant_number, InodeId{lease});
+    };
+    if (!ViewNumbers::is_view(ino))
+        return std::ranges::find(reply.kept, ino.value) != reply.kept.end() && counts(ino.value);
+    if (reply.kept.empty() || !std::ranges::all_of(reply.kept, counts)) return false;
+    for (const uint64_t lease : reply.kept) view_leases_.emplace(lease);
+    return true;
 }
 
 void NameCache::keep_attr(const wire::AttrT& attr) {
@@ -255,7 +267,8 @@ void NameCache::keep_link_target(InodeId ino, std::string_view target) {
 }
 
 void NameCache::keep_name(InodeId parent, const std::string& name, InodeId child) {
-    if (places_) forget_name(parent, name);
+    if (places_ || ViewNumbers::is_view(parent)) forget_name(parent, name);
+    count_reference(child, 1);
     Entry& dir = entry_of(parent);
     const auto [entry, fresh] = dir.edit().names.insert_or_assign(name, child);
     if (fresh) {
@@ -275,7 +288,8 @@ void NameCache::keep_if_unknown(InodeId parent, const std::string& name, InodeId
 void NameCache::learn(const wire::MetaReplyT& reply, uint64_t epoch) {
     if (!grants_.receive(reply, epoch)) return;
     if (reply.attr && kept(reply, InodeId{reply.attr->ino})) keep_attr(*reply.attr);
-    if (reply.attr && kept(reply, wire::permission_lease_of(InodeId{reply.attr->ino}))) {
+    if (reply.attr && reply.attr->view == wire::kLiveView &&
+        kept(reply, wire::permission_lease_of(InodeId{reply.attr->ino}))) {
         wire::AttrT permissions = *reply.attr;
         permissions.ino = wire::permission_lease_of(InodeId{permissions.ino}).value;
         keep_attr(permissions);
@@ -299,11 +313,14 @@ void NameCache::learn_listing(const wire::MetaReplyT& reply,
                               bool names) {
     if (!grants_.receive(reply, epoch)) return;
     names = names && kept(reply, dir);
+    const bool keeps_all = ViewNumbers::is_view(dir) && kept(reply, dir);
     const std::set<uint64_t> listed(reply.kept.begin(), reply.kept.end());
     for (const auto& entry : reply.entries) {
         const InodeId ino{entry->ino};
         if (names) keep_if_unknown(dir, entry->name, ino);
-        if (entry->attr && listed.contains(ino.value) && grants_.counts(reply.grant_number, ino)) {
+        const bool is_leased =
+            listed.contains(ino.value) && grants_.counts(reply.grant_number, ino);
+        if (entry->attr && (keeps_all || is_leased)) {
             keep_attr(*entry->attr);
             keep_link_target(ino, as_text(entry->target));
         }
@@ -534,6 +551,7 @@ void NameCache::forget_name(InodeId parent, const std::string& name) {
     const auto entry = it->second.contents().names.find(name);
     if (entry == it->second.contents().names.end()) return;
     if (places_) places_->erase({entry->second, parent, name});
+    count_reference(entry->second, -1);
     it->second.edit().name_bytes -= name_heap_bytes(name);
     it->second.edit().names.erase(entry);
     --names_;
@@ -547,6 +565,11 @@ void NameCache::forget(InodeId ino) {
         for (const auto& [name, child] : it->second.contents().names)
             places_->erase({child, ino, name});
     }
+    if (ViewNumbers::is_view(ino)) {
+        for (const auto& [name, child] : it->second.contents().names) count_reference(child, -1);
+        count_reference(ino, -1);
+        if (--view_entries_ == 0) grants_.surplus().merge(std::exchange(view_leases_, {}));
+    }
     names_ -= it->second.contents().names.size();
     order_.remove(it->second.position);
     set_bytes(bytes_ - it->second.charged_bytes);
@@ -555,6 +578,7 @@ void NameCache::forget(InodeId ino) {
 
 void NameCache::recall(InodeId ino, uint64_t last_grant) {
     if (planted_bug("client.keep_recalled_names")) return;
+    if (covers_views(ino) && !planted_bug("client.snapshot_outlasts_lease")) forget_views();
     set_listing_aside(ino);
     forget(ino);
     grants_.recall(ino, last_grant);

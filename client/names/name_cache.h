@@ -7,6 +7,8 @@
 // have seen the new state already, and nobody may see the old one after that (I7).
 // Of a directory that we write it is ahead of the leader: it has the changes of the name log. So an
 // answer never changes a name that is known. When it forgets the directory, we write it no more.
+// Entries of snapshots and of `.snap` share the permission leases that their answers have listed,
+// and all of them end with any of those (N21).
 // The owner asks only while its lease time runs.
 // NameCache is large on purpose: all that a lease covers is in one entry, and ends with it.
 // single-thread: the loop.
@@ -32,6 +34,8 @@
 #include "common/wire/messages.h"
 
 namespace lumeofs::client {
+
+struct ViewFile;  // client/ops/view_files.h
 
 // The changes of one of our operations, as far as they are known before it is carried out.
 struct NameChange {
@@ -79,6 +83,16 @@ public:
     bool has(InodeId ino) const { return inodes_.contains(ino); }  // and so its read lease
     bool is_changing(InodeId ino) const { return changing_.contains(ino); }
     bool has_changing_names(InodeId dir) const;
+
+    // --- snapshots
+    // `count` hears of each reference to the number of a view that begins (1) or ends (-1).
+    void on_view_reference(std::function<void(InodeId, int64_t)> count) {
+        on_view_reference_ = std::move(count);
+    }
+    bool covers_views(InodeId lease) const { return view_leases_.contains(lease); }
+    const ViewFile* view_file(InodeId ino) const;  // or null
+    // It is kept only if the attributes are.
+    void keep_view_file(InodeId ino, std::shared_ptr<const ViewFile> file, size_t bytes);
 
     // --- under write leases of directories (metad/sessions/directory_leases.h)
     bool writes(InodeId dir) const;      // and may change it from memory now
@@ -147,13 +161,15 @@ public:
     std::vector<InodeId> leased_files_in(InodeId dir) const;  // ascending; no directories
 
 private:
-    // Of a directory or a symbolic link.
+    // Of a directory, a symbolic link or a file in a snapshot.
     struct Contents {
         std::unordered_map<std::string, InodeId> names;
         size_t name_bytes = 0;
         uint64_t listed_to = 0;  // `names` has every entry up to this cookie
         KeptListing listing;
         std::string target;
+        std::shared_ptr<const ViewFile> file;
+        size_t file_bytes = 0;
     };
     struct Entry {
         std::optional<Attr> attr;
@@ -183,7 +199,9 @@ private:
 
     bool is_settled(const Place& place) const;  // no change of ours touches it
     InodeId parent_of(InodeId dir) const;       // 0: not known
-    bool kept(const wire::MetaReplyT& reply, InodeId ino) const;
+    bool kept(const wire::MetaReplyT& reply, InodeId ino);
+    void count_reference(InodeId ino, int64_t more);
+    void forget_views();
     void keep_attr(const wire::AttrT& attr);
     void keep_name(InodeId parent, const std::string& name, InodeId child);
     void keep_if_unknown(InodeId parent, const std::string& name, InodeId child);
@@ -205,6 +223,9 @@ private:
     std::function<void(uint64_t)> on_resize_;
     InodeId dominant_;  // the last entry that took over half of the bytes
     std::unordered_map<InodeId, Entry> inodes_;
+    std::set<InodeId> view_leases_;
+    size_t view_entries_ = 0;
+    std::function<void(InodeId, int64_t)> on_view_reference_;
     std::map<InodeId, KeptListing> recalled_listings_;  // a few; they count towards `bytes_`
     size_t names_ = 0;
     std::optional<std::set<Place>> places_;  // of all names that exist

@@ -27,7 +27,8 @@ NameEviction::NameEviction(OwnLoop& loop,
       cache_(cache),
       kernel_(kernel),
       is_busy_([&cache, &log, is_open = std::move(is_open)](InodeId ino) {
-          return cache.is_changing(ino) || log.position_of(ino) != 0 || is_open(ino);
+          return cache.is_changing(ino) || cache.covers_views(ino) || log.position_of(ino) != 0 ||
+                 is_open(ino);
       }),
       account_(budget,
                [this](uint64_t bytes) {
@@ -96,7 +97,7 @@ void NameEviction::return_leases(InodeId from) {
     while (next != surplus.end() && leases.size() < kLeasesPerReturn) {
         from = *next++;
         if (kernel_.may_have(from) || is_busy_(from)) continue;
-        if (!cache_.has(from)) leases.push_back(from.value);
+        if (!cache_.has(from) && !ViewNumbers::is_view(from)) leases.push_back(from.value);
         surplus.erase(from);
     }
     returning_ = !leases.empty();

@@ -147,6 +147,7 @@ void Attributes::getattr(const Caller& caller, InodeId ino, Done<Attr> done) {
 }
 
 void Attributes::was_read(InodeId ino) {
+    if (ViewNumbers::is_view(ino)) return;
     if (const auto attr = known({}, ino)) return atimes_.read(*attr);
     if (const InodePtr inode = inodes_.find(ino)) atimes_.read(inode->shown());
 }

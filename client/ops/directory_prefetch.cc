@@ -22,11 +22,16 @@ constexpr uint64_t kListingsShare = 8, kListingsBytesMin = 16 * 1024;
 
 }  // namespace
 
-DirectoryPrefetch::DirectoryPrefetch(
-    MetadataBudget& budget, KnownNames& names, Inodes& inodes, OpenFiles& files, Reader& reader)
+DirectoryPrefetch::DirectoryPrefetch(MetadataBudget& budget,
+                                     KnownNames& names,
+                                     Inodes& inodes,
+                                     OpenFiles& files,
+                                     ViewFiles& view_files,
+                                     Reader& reader)
     : names_(names),
       inodes_(inodes),
       files_(files),
+      view_files_(view_files),
       reader_(reader),
       data_credit_bytes_(2 * kPrefetchedBytesMax),  // the first prediction precedes its read
       account_(budget, [this](uint64_t bytes) { evict(bytes); }) {
@@ -37,7 +42,7 @@ DirectoryPrefetch::DirectoryPrefetch(
 // --- listings
 
 Done<DirPage> DirectoryPrefetch::listing(InodeId dir, Done<DirPage> done) {
-    if (ViewNumbers::is_view(dir)) return done;
+    if (ViewNumbers::is_view(dir) && !view_files_.is_in_snapshot(dir)) return done;
     return [this, dir, done = std::move(done)](Result<DirPage> page) {
         if (!page) return done(std::move(page));
         for (const DirEntry& entry : page->entries) {
@@ -52,7 +57,6 @@ Done<DirPage> DirectoryPrefetch::listing(InodeId dir, Done<DirPage> done) {
 // This includes the listings that lookups cause, so a program may take its names from elsewhere.
 void DirectoryPrefetch::learn(const wire::MetaReplyT& page, uint64_t cookie) {
     const InodeId dir{page.attr->ino};
-    if (ViewNumbers::is_view(dir)) return;
     const Directory* old = directories_.find(dir);
     if (cookie == 0 && old && old->version != page.attr->version) forget(dir);
     for (const auto& entry : page.entries) {
@@ -108,9 +112,27 @@ void DirectoryPrefetch::opened(const Caller& caller, InodeId ino) {
     Directory& directory = *directories_.find(file->directory);
     if (!names_.counts({}) || !names_.attr(directory.ino)) return;  // it is being changed
     if (directory.first_opens < kOpensPerBatchEarned) directory.next_in_batch = file->position;
+    const bool is_new = file->use != Use::opened;
     const std::vector<InodeId> predicted = predict(directory, *file);
-    if (is_first && ++directory.first_opens % kOpensPerBatchEarned == 0) open_batch(directory);
+    if (ViewNumbers::is_view(ino)) {
+        opened_in_snapshot(directory, *file, is_new || !view_files_.tracks(ino));
+    } else if (is_first && ++directory.first_opens % kOpensPerBatchEarned == 0 &&
+               files_.may_open_ahead()) {
+        open_batch(directory);
+    }
     for (const InodeId next : predicted) fetch(next, caller.author.uid);
+}
+
+// When memory is short, random opens would displace cached files by layouts that nobody uses.
+void DirectoryPrefetch::opened_in_snapshot(Directory& directory, const File& file, bool is_first) {
+    if (!is_first || directory.first_opens++ % kOpensPerBatchEarned != 0) return;
+    const MetadataBudget& budget = account_.budget();
+    if (file.earning_blocks > 0) {
+        directory.next_in_batch = file.position;
+        open_batch(directory);
+    } else if (directory.first_opens == 1 || budget.bytes() < budget.limit() / 4 * 3) {
+        open_batch(directory);
+    }
 }
 
 bool DirectoryPrefetch::is_small(InodeId ino) const {
@@ -119,15 +141,16 @@ bool DirectoryPrefetch::is_small(InodeId ino) const {
 }
 
 void DirectoryPrefetch::open_batch(Directory& directory) {
-    if (!files_.may_open_ahead()) return;
+    const bool is_view = ViewNumbers::is_view(directory.ino);
     std::vector<InodeId> batch;
     size_t left = std::min(directory.files.size(), kExaminedPerBatch);
     for (; left > 0 && batch.size() < kMaxOpensPerBatch; --left) {
         const InodeId ino = directory.files[directory.next_in_batch++ % directory.files.size()];
-        if (inodes_.tracks(ino) || !is_small(ino) || names_.log().position_of(ino) != 0) continue;
+        if (is_view ? view_files_.tracks(ino) : inodes_.tracks(ino)) continue;
+        if (!is_small(ino) || names_.log().position_of(ino) != 0) continue;
         if (std::ranges::find(batch, ino) == batch.end()) batch.push_back(ino);
     }
-    if (!batch.empty()) files_.open_ahead(batch);
+    if (!batch.empty()) is_view ? view_files_.open_ahead(batch) : files_.open_ahead(batch);
 }
 
 // The files to read ahead.
@@ -155,6 +178,10 @@ std::vector<InodeId> DirectoryPrefetch::predict(Directory& directory, File& open
 void DirectoryPrefetch::fetch(InodeId ino, uint32_t user) {
     const InodePtr known = inodes_.find(ino);
     if (!is_small(ino) || (known && !known->opened_ahead)) return;
+    if (ViewNumbers::is_view(ino)) {
+        return view_files_.prepare(
+            ino, [this, user](const InodePtr& inode) { fetch_data(inode, user); });
+    }
     files_.open(
         {}, ino, OpenMode::kDirect | OpenMode::kInternal, [this, user](const Result<Opened>& file) {
             if (!file) return;

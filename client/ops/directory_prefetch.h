@@ -2,7 +2,8 @@
 // DirectoryPrefetch: prepares the small files of a listed directory whose files are being read.
 //
 // In any order, as a data loader reads: every eighth file that programs open pays for one request
-// that opens 64 more. Their data is not fetched.
+// that opens 64 more. Their data is not fetched. In a snapshot, where that takes no leases, the
+// first file already pays.
 //
 // In the order of the listing, as tar, cp and grep read: the next files are opened and read ahead.
 // Each open costs one *credit*, and each correct prediction earns two, so random access soon stops
@@ -18,6 +19,7 @@
 #include "client/base/dense_table.h"
 #include "client/ops/open_files.h"
 #include "client/ops/reader.h"
+#include "client/ops/view_files.h"
 
 namespace lumeofs::client {
 
@@ -27,6 +29,7 @@ public:
                       KnownNames& names,
                       Inodes& inodes,
                       OpenFiles& files,
+                      ViewFiles& view_files,
                       Reader& reader);
 
     // The result records a page of a listing and passes it on.
@@ -58,6 +61,7 @@ private:
     void forget(InodeId dir);
     void evict(uint64_t bytes);
     bool is_small(InodeId ino) const;
+    void opened_in_snapshot(Directory& directory, const File& file, bool is_first);
     void open_batch(Directory& directory);
     std::vector<InodeId> predict(Directory& directory, File& opened);
     void fetch(InodeId ino, uint32_t user);
@@ -67,6 +71,7 @@ private:
     KnownNames& names_;
     Inodes& inodes_;
     OpenFiles& files_;
+    ViewFiles& view_files_;
     Reader& reader_;
     DenseTable<Directory> directories_;
     DenseTable<File> listed_;  // a file with several links belongs to the directory listed last

@@ -190,7 +190,7 @@ void OpenFiles::make_known(const InodePtr& inode, uint32_t flags, StatusDone don
             // So may an Open that was waiting for a recall when the cluster stopped.
             if (answer.status.code() == Errc::txtbsy || answer.reply.waits_for_start)
                 inode->opens.open_in_doubt();
-            done(answer.status.is_ok() && !is_own ? check_complete(answer.reply, flags)
+            done(answer.status.is_ok() && !is_own ? check_complete(answer.reply.attr.get(), flags)
                                                   : answer.status);
             inode->opens.request_answered();
             advance_(inode);
@@ -339,7 +339,8 @@ void OpenFiles::create(const Caller& caller,
             existed && answer.reply.lease == wire::LeaseMode::none && !answer.reply.sole_opener;
         // The stored reply to a repeated request may name a file that has been freed since.
         const bool repeated = answer.tries > 1 && answer.reply.lease == wire::LeaseMode::none;
-        if (in_doubt || shared || repeated || !check_complete(answer.reply, rest).is_ok()) {
+        if (in_doubt || shared || repeated ||
+            !check_complete(answer.reply.attr.get(), rest).is_ok()) {
             if (answer.exposed_by_opener) inodes_.losses().logged(caller, ino, names_.log().end());
             return open(caller, ino, rest, [=, this](Result<Opened> opened) {
                 if (opened.code() != Errc::stale) return done(std::move(opened));

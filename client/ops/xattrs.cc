@@ -71,7 +71,9 @@ void Xattrs::get(const Caller& caller, InodeId ino, const std::string& name, Don
     if (const Status status = check_xattr(name); !status.is_ok()) return done(status);
     if (is_acl_name(name) && !meta_.views.is_in_snapshot(ino)) {
         done = [this, caller, ino, done = std::move(done)](Result<Bytes> acl) {
-            names_.kernel().tell_acl(ino, names_.counts(caller) && names_.attr(ino));
+            const bool is_leased =
+                names_.counts(caller) && names_.attr(ino) && !ViewNumbers::is_view(ino);
+            names_.kernel().tell_acl(ino, is_leased);
             done(std::move(acl));
         };
     }

@@ -113,8 +113,8 @@ wire::SetAttrT to_wire(InodeId ino, const SetAttrs& attrs) {
     return op;
 }
 
-Status check_complete(const wire::MetaReplyT& opened, uint32_t flags) {
-    if (!opened.attr || (opened.attr->flags & InodeFlags::kDataPending) == 0 ||
+Status check_complete(const wire::AttrT* opened, uint32_t flags) {
+    if (!opened || (opened->flags & InodeFlags::kDataPending) == 0 ||
         (flags & (OpenMode::kTruncate | OpenMode::kAsStored)) != 0 ||
         planted_bug("client.pending_file_opens"))
         return {};

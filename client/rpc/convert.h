@@ -19,6 +19,6 @@ Result<Attr> attr_of(const MetaAnswer& answer);
 Result<Bytes> data_of(const MetaAnswer& answer);
 
 // Errc::io if an open with these flags would show a file whose writer has not delivered its data.
-Status check_complete(const wire::MetaReplyT& opened, uint32_t flags);
+Status check_complete(const wire::AttrT* opened, uint32_t flags);
 
 }  // namespace lumeofs::client

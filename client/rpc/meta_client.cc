@@ -116,6 +116,7 @@ void MetaClient::submit_query(const Caller& caller,
         if (!seen) return done({Status(Errc::stale), {}, 0});
         *wire::subject_field(op) = seen->ino.value;
         request.query->view = seen->view;
+        request.query->caches_views = true;
         ahead = wire::is_snapshot(seen->view);
         whole_log = true;
         done = [this, seen, done = std::move(done)](MetaAnswer answer) {

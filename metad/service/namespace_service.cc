@@ -276,6 +276,8 @@ std::vector<InodeId> NamespaceService::derived_leases(const RunningMutation& run
     const wire::MutationOpUnion& op = run.mutation.op;
     if (wire::is_write_back(op) && !run.replays) return {};
     std::vector<InodeId> leases;
+    if (const auto* rename = op.AsRenameSnapshot())
+        leases.push_back(wire::permission_lease_of(InodeId{rename->dir}));
     for (const InodeId ino : run.targets) {
         const bool keeps_prefix = leader_.clients.leases.is_open(ino) &&
                                   wire::keeps_data(op, ino) &&

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "common/base/inode_flags.h"
+#include "common/wire/bounds.h"
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
 #include "common/wire/mirror.h"
@@ -38,6 +39,7 @@ struct QueryService::Asked {
     std::optional<SpacePressure::Freeing> freeing = {};
     // The state's answer, valid only within the call of query() that has read it.
     std::optional<wire::MetaReplyT> rows = {};
+    std::vector<InodeId> covering = {};  // the answer in a view; valid as long as `rows`
 
     wire::MetaReplyT take_rows(StateMachine& state) {
         return rows ? *std::exchange(rows, std::nullopt) : state.query(query);
@@ -63,7 +65,11 @@ void QueryService::handle(const RpcPeer& peer, const RpcRequest& request) {
     }
     LiveSession* session = sessions_.asker_of(peer, SessionId{message->session}, request.responder);
     if (!session) return;
-    if (!leader_.passes.may_work(session->credential, 1))
+    const auto* layout = message->op.AsGetLayout();
+    const size_t count = 1 + (layout ? layout->more.size() : 0);
+    if (count > 1 + kMaxOpensPerBatch)
+        return request.responder.reply_ok(error_reply(Errc::toobig, "too many files at once"));
+    if (!leader_.passes.may_work(session->credential, count))
         return request.responder.reply_ok(error_reply(Errc::busy, Passes::kOverLimit));
     if (const auto* changes = message->op.AsReadChanges())  // its wait is no latency to trace
         return feed_changes(leader_, session->id, *changes, request.responder);
@@ -118,7 +124,11 @@ InodeId QueryService::target_of(const wire::QueryT& query) {
 void QueryService::query(const std::shared_ptr<Asked>& asked) {
     const SessionId session{asked->query.session};
     if (is_for_mirror(asked) || !read_rows(asked) || is_refused(*asked)) return;
-    if (asked->query.view != wire::kLiveView) return send(*asked, asked->take_rows(leader_.state));
+    if (asked->query.view != wire::kLiveView) {
+        wire::MetaReplyT reply = asked->take_rows(leader_.state);
+        sessions_.read_grants().keep_view_answer(asked->query, asked->covering, &reply);
+        return send(*asked, std::move(reply));
+    }
     const InodeId target = asked->trace.ino = target_of(asked->query);
     if (waits_for_logs(asked, target)) return;
     if (asked->query.op.AsReadDir() && !std::exchange(asked->readers_recalled, true) &&
@@ -155,6 +165,9 @@ bool QueryService::read_rows(const std::shared_ptr<Asked>& asked) {
         touch_inode(leader_.clients, session, wire::subject_of(query.op));
         asked->rows = leader_.state.query(query);
         ExportGuard(leader_.clients, session).add_xattrs(&*asked->rows);
+        if (wire::is_snapshot(query.view)) add_more_layouts(query, &*asked->rows);
+        if (query.caches_views)
+            asked->covering = leader_.state.directories_covering(query, *asked->rows);
     };
     if (leader_.state.try_read(read, leader_.guarded([this, asked] { this->query(asked); })))
         return true;
@@ -163,6 +176,24 @@ bool QueryService::read_rows(const std::shared_ptr<Asked>& asked) {
     if (auto* list = query.op.AsReadDir()) list->max_bytes /= 2;
     if (auto* sorted = query.op.AsReadSorted()) sorted->limit /= 2;
     return false;
+}
+
+void QueryService::add_more_layouts(const wire::QueryT& query, wire::MetaReplyT* reply) {
+    const auto* asked = query.op.AsGetLayout();
+    if (!asked) return;
+    ExportGuard guard(leader_.clients, SessionId{query.session});
+    wire::QueryT one;
+    one.session = query.session;
+    one.view = query.view;
+    for (const uint64_t ino : asked->more) {
+        wire::GetLayoutT op;
+        op.ino = ino;
+        op.count = 1;
+        one.op.Set(std::move(op));
+        if (!guard.check(one).is_ok()) continue;
+        auto layout = std::make_unique<wire::MetaReplyT>(leader_.state.query(one));
+        if (layout->errc == 0) reply->outcomes.push_back(std::move(layout));
+    }
 }
 
 // True: the mirror has answered it, or it waits for a cut. A file that the asker still has a lease

@@ -29,6 +29,7 @@ private:
 
     void query(const std::shared_ptr<Asked>& asked);
     bool read_rows(const std::shared_ptr<Asked>& asked);
+    void add_more_layouts(const wire::QueryT& query, wire::MetaReplyT* reply);
     bool waits_for_logs(const std::shared_ptr<Asked>& asked, InodeId target);
     bool is_refused(const Asked& asked);
     bool is_for_mirror(const std::shared_ptr<Asked>& asked);

@@ -284,9 +284,9 @@ void ExportGuard::give_out_xattr(std::string_view name, uint32_t mode, Bytes* va
 void ExportGuard::add_xattrs(wire::MetaReplyT* reply) const {
     size_t room = kMaxBodyBytes / 8;
     const auto add = [&](const std::unique_ptr<wire::AttrT>& attr) {
-        if (!attr || attr->mode == 0 || attr->view != wire::kLiveView || !attr->xattrs.empty())
+        if (!attr || attr->mode == 0 || attr->view >= wire::kSnapshotsView || !attr->xattrs.empty())
             return;
-        XattrSet set = leader_.state.xattrs(InodeId{attr->ino});
+        XattrSet set = leader_.state.xattrs(InodeId{attr->ino}, attr->view);
         // Everybody may read ACLs. The other attributes need GetXattr's permission check (I27).
         if (ids_) set = set.only_acls();
         for (const std::string_view name : {kAclName, kDefaultAclName}) {

@@ -5,6 +5,7 @@
 
 #include "common/base/planted_bug.h"
 #include "common/wire/permission_lease.h"
+#include "common/wire/views.h"
 #include "metad/sessions/directory_news.h"
 
 namespace lumeofs::metad {
@@ -111,6 +112,31 @@ void ReadGrants::keep_answer(const wire::QueryT& query, wire::MetaReplyT* reply)
     }
     reply->read_lease_limit = static_cast<uint32_t>(clients_.readers.limit(session->id));
     if (!reply->kept.empty()) reply->grant_number = ++session->grants;
+}
+
+// A name log can change a directory's permissions, but not its snapshots.
+void ReadGrants::keep_view_answer(const wire::QueryT& query,
+                                  const std::vector<InodeId>& directories,
+                                  wire::MetaReplyT* reply) {
+    LiveSession* session = clients_.sessions.active(SessionId{query.session});
+    if (!session || directories.empty()) return;
+    ReadLeases& readers = clients_.readers;
+    std::vector<InodeId> added;
+    const auto grant = [&](InodeId directory) {
+        const InodeId lease = wire::permission_lease_of(directory);
+        reply->kept.push_back(lease.value);
+        if (!readers.has(session->id, lease)) added.push_back(lease);
+        const bool is_logged = directories_.is_covered(session->id, directory) ||
+                               clients_.leases.held(session->id, directory) == Lease::write;
+        return (wire::is_snapshot(query.view) || !is_logged) &&
+               readers.grant(session->id, lease, leader_.loop.now());
+    };
+    if (!std::ranges::all_of(directories, grant)) {
+        reply->kept.clear();
+        for (const InodeId lease : added) readers.give_back(session->id, lease);
+    }
+    reply->read_lease_limit = static_cast<uint32_t>(clients_.readers.limit(session->id));
+    reply->grant_number = ++session->grants;
 }
 
 }  // namespace lumeofs::metad

@@ -15,6 +15,10 @@ public:
         : clients_(clients), directories_(directories) {}
 
     void keep_answer(const wire::QueryT& query, wire::MetaReplyT* reply);
+    // `directories` cover the answer (common/wire/permission_lease.h).
+    void keep_view_answer(const wire::QueryT& query,
+                          const std::vector<InodeId>& directories,
+                          wire::MetaReplyT* reply);
     // For an inode that the session's own mutation has changed.
     void keep_changed(LiveSession& session, const wire::AttrT& attr, wire::MetaReplyT* reply);
 

@@ -47,6 +47,7 @@ struct Kept {
     };
     std::array<Diary, kClients> diaries;
     std::vector<std::shared_ptr<Snapshot>> snapshots;
+    std::string last_removed;                          // the path of a snapshot
     std::array<uint64_t, kClients> last_deposit = {};  // the newest name in each inbox
     InodeId quota;                                     // its account, once both limits are set
     uint64_t quota_bytes = 0;                          // its limit

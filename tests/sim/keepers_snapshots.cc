@@ -137,6 +137,14 @@ private:
     }
 
     void round() override {
+        if (kept_.last_removed.empty()) return choose();
+        const auto checked = [this, path = kept_.last_removed](const Result<Attr>& top) {
+            top ? cluster_.fail("N21: the removed snapshot " + path + " is found") : choose();
+        };
+        find(kept_.last_removed, then("find", checked, Errc::noent));
+    }
+
+    void choose() {
         auto& all = kept_.snapshots;
         if (all.empty() || (all.size() < kSnapshotsAtOnce && random_.chance(1, 2)))
             return make_directory(kRootInode, "diaries", [this](InodeId) { take(); });
@@ -274,6 +282,7 @@ private:
         const size_t slash = one->path.rfind('/');
         const auto removed = [=, this](const Status&) {
             std::erase(kept_.snapshots, one);
+            kept_.last_removed = one->path;
             rest();
         };
         // An earlier start of this client may have removed it.

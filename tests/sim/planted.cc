@@ -134,6 +134,7 @@ constexpr PlantedBug kPlanted[] = {
     {"ns.slot_not_stored", 0, 15, ""},
     {"ns.no_read_recall", 0, 1, ""},
     {"client.keep_recalled_names", 0, 7, ""},
+    {"client.snapshot_outlasts_lease", 0, 1, "snapshots,-all"},
     {"ns.shared_is_written", 0, 1, "clones,kill,-all"},
     {"ns.frozen_is_marked", 0, 2, "clones,kill,-all"},
     {"ns.copy_beyond_valid_to", 0, 9, "clones,kill,-all"},

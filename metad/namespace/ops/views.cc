@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Queries in views (common/wire/views.h): snapshots, the directories that list them, the control
-// directory and the trash. Nothing of the answers may be kept under a lease.
+// directory and the trash.
 #include <fmt/format.h>
 #include <sys/stat.h>
 
@@ -14,6 +14,7 @@
 #include "metad/namespace/files/file_data.h"
 #include "metad/namespace/files/names.h"
 #include "metad/namespace/files/permission.h"
+#include "metad/namespace/mirror/mirror_state.h"
 #include "metad/namespace/reads/state_reads.h"
 
 namespace lumeofs::metad {
@@ -79,26 +80,43 @@ bool has_same_rights(const InodeRow& a, const InodeRow& b) {
            (a.acl ? a.acl->bytes() : Bytes()) == (b.acl ? b.acl->bytes() : Bytes());
 }
 
+using Directories = std::map<InodeId, InodeRow>;
+
+// The live directories from `dir` up to `top`.
+Directories directories_up_to(Tables& t, InodeId dir, InodeId top) {
+    Directories found;
+    for (auto row = t.inodes.load(dir); row && found.size() < kDirectoriesPassedMax &&
+                                        found.emplace(row->ino, *row).second && row->ino != top;)
+        row = t.inodes.load(row->parent);
+    return found;
+}
+
 // DIR/.snap skips the directories between the snapshot's root and DIR, so no kernel checks their
 // old rights. One that is still above DIR and unchanged is exempt: the caller has passed it, or
-// came by a mount of a subdirectory.
-bool could_reach(Tables& t, wire::CallerT caller, InodeId dir, uint64_t snapshot) {
-    caller.check = true;
-    if (caller.uid == 0) return true;
-    std::map<InodeId, InodeRow> above_now;
-    for (auto row = t.inodes.load(dir); row && above_now.size() < kDirectoriesPassedMax &&
-                                        above_now.emplace(row->ino, *row).second;)
-        row = t.inodes.load(row->parent);
+// came by a mount of a subdirectory. This returns the others.
+std::vector<InodeRow> unchecked_directories(Tables& t,
+                                            InodeId dir,
+                                            uint64_t snapshot,
+                                            const Directories& above_now) {
     const InodeId root = t.snapshots.load(snapshot).value_or(SnapshotRow()).root;
     const Moment then(t, snapshot);
+    std::vector<InodeRow> found;
     std::optional<InodeRow> row = then.inode(dir);
     for (uint32_t depth = 0; row && row->ino != root && depth < kDirectoriesPassedMax; ++depth) {
         row = then.inode(row->parent);
-        if (!row || may(caller, *row, kMayExecute)) continue;
+        if (!row) break;
         const auto now = above_now.find(row->ino);
-        if (now == above_now.end() || !has_same_rights(*row, now->second)) return false;
+        if (now == above_now.end() || !has_same_rights(*row, now->second)) found.push_back(*row);
     }
-    return true;
+    return found;
+}
+
+bool could_reach(Tables& t, wire::CallerT caller, InodeId dir, uint64_t snapshot) {
+    caller.check = true;
+    return caller.uid == 0 ||
+           std::ranges::all_of(
+               unchecked_directories(t, dir, snapshot, directories_up_to(t, dir, kRootInode)),
+               [&caller](const InodeRow& row) { return may(caller, row, kMayExecute); });
 }
 
 Shown shown_in(Tables& t, InodeId dir, const SnapshotRow& snapshot) {
@@ -304,6 +322,26 @@ Reply answer_in_view(Tables& t, const wire::QueryT& query) {
         if (entry->attr) entry->attr->view = view;
     }
     return reply;
+}
+
+std::vector<InodeId> FileReads::directories_covering(const wire::QueryT& query,
+                                                     const wire::MetaReplyT& reply) {
+    Tables& t = tables();
+    const InodeId subject = wire::subject_of(query.op);
+    const bool is_inside = wire::is_snapshot(query.view);
+    if (!is_inside && (query.view != wire::kSnapshotsView || !reply.attr)) return {};
+    if (!is_inside && query.op.AsGetAttr()) return {subject};
+    if (!is_inside && !query.op.AsLookup()) return {};
+    const auto snapshot = t.snapshots.load(is_inside ? query.view : reply.attr->view);
+    // A mirror deletes its snapshots without a recall.
+    if (!snapshot || is_mirror_cut(t, snapshot->id)) return {};
+    if (is_inside) return {snapshot->root};
+    const Directories way = directories_up_to(t, subject, snapshot->root);
+    // Such an answer depends on the caller.
+    if (!unchecked_directories(t, subject, snapshot->id, way).empty()) return {};
+    std::vector<InodeId> directories;
+    for (const auto& [ino, row] : way) directories.push_back(ino);
+    return directories;
 }
 
 }  // namespace lumeofs::metad

@@ -200,8 +200,15 @@ std::optional<wire::AttrT> FileReads::inode(InodeId ino) {
     return to_attr(*row);
 }
 
-XattrSet FileReads::xattrs(InodeId ino) {
-    const XattrSet set = tables().xattrs.summary(ino);
+XattrSet FileReads::xattrs(InodeId ino, uint64_t snapshot) {
+    const Moment at(tables(), snapshot);
+    XattrSet set = at.is_live() ? tables().xattrs.summary(ino) : XattrSet::none();
+    if (!at.is_live()) {
+        for (const std::string& name : at.xattr_names(ino, XattrSet::kSmallBytes)) {
+            if (set.is_complete())
+                set = set.with(name, View(at.xattr(ino, name).value_or(Bytes())));
+        }
+    }
     return tables().db.failed() ? XattrSet() : set;
 }
 

@@ -67,6 +67,10 @@ public:
     // every entry (the service takes them away where a write lease is out), GetLayout gives grants
     // for reading (write_limit 0); for a lease holder call layout().
     wire::MetaReplyT query(const wire::QueryT& query);
+    // The directories under whose permission leases this answer in a view holds for all callers.
+    // Empty: it must not be cached.
+    std::vector<InodeId> directories_covering(const wire::QueryT& query,
+                                              const wire::MetaReplyT& reply);
     // Grants of the existing chunks in [first, first+count), attr, and data if the file is inline:
     // min(size, kInlineMax) bytes, what is beyond them is zeros. `writable`: with write_limit, see
     // grant_for. Errors in the reply: noent, isdir or inval (no regular file), unavailable (a
@@ -111,7 +115,7 @@ public:
     // ---- inodes
     std::optional<InodeId> resolve(InodeId parent, std::string_view name);
     std::optional<wire::AttrT> inode(InodeId ino);
-    XattrSet xattrs(InodeId ino);
+    XattrSet xattrs(InodeId ino, uint64_t snapshot = 0);
     InodeId last_inode() const;                  // the newest that was ever given
     std::optional<Place> place_of(InodeId ino);  // one of its names
     // Those with this flag among the next `limit` inodes under *below, descending: no index leads

@@ -2,6 +2,7 @@
 // Snapshots, the trash and quotas as programs meet them, on more than one mount.
 #include <sys/stat.h>
 
+#include "client/base/idle_time.h"
 #include "client/base/view_numbers.h"
 #include "common/rpc/peer.h"
 #include "common/wire/codec.h"
@@ -232,7 +233,7 @@ TEST_CASE("roles: a mount may ask for the status, and for nothing that is not it
     CHECK(ask(Method::snapshot_piece, "") == Errc::perm);
 }
 
-TEST_CASE("views: a number goes a while after the kernel has forgotten it") {
+TEST_CASE("views: a number goes a while after the kernel and the name cache have forgotten it") {
     Cluster c;
     Keeper a(c, 1);
     REQUIRE(a.file(kRootInode, "f").is_ok());
@@ -243,7 +244,7 @@ TEST_CASE("views: a number goes a while after the kernel has forgotten it") {
     c.run_for(3 * kMinute);
     CHECK(a.getattr(f).is_ok());
     a.vfs->kernel_counts(f, -1);
-    c.run_for(3 * kMinute);
+    c.run_for(kIdleTimeMin + 4 * kMinute);
     CHECK(a.getattr(f).code() == Errc::stale);
     CHECK(a.at(".snap/x/f")->ino == f);
 }
