@@ -30,6 +30,15 @@ std::string span_of(const Json& seconds) {
     return time_text(static_cast<Nanos>(seconds.number()) * kSecond);
 }
 
+std::string too_small_text(const Json& small) {
+    const std::string examined = count_text(small["examined_files"].number(), "file");
+    return fmt::format("  stays replicated: {} in {} under {}{}\n",
+                       size_text(small["bytes"].number()),
+                       count_text(small["files"].number(), "file"),
+                       size_text(small["below_bytes"].number()),
+                       small["complete"].flag() ? "" : ", among the first " + examined);
+}
+
 std::string policy_text(const Json& answer) {
     const std::string policy = answer["policy"].text();
     std::string text = printable(answer["path"].text()) + ": " + policy.substr(0, policy.find(','));
@@ -39,6 +48,7 @@ std::string policy_text(const Json& answer) {
         text += ", then " + policy.substr(policy.rfind(',') + 1);
     text += answer["inherited"].flag() ? " (inherited)\n" : "\n";
     if (!answer["remark"].is_null()) text += "  " + printable(answer["remark"].text()) + "\n";
+    if (answer["too_small"]["files"].number() > 0) text += too_small_text(answer["too_small"]);
     if (policy.find('@') != policy.npos && answer["moves"]["left"].number() > 0)
         text += "  in the whole volume, " + task_text(answer["moves"]) + "\n";
     for (const Json& some : answer["waiting"].items()) {

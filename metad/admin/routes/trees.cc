@@ -8,6 +8,7 @@
 #include "metad/admin/health/quota_states.h"
 #include "metad/admin/health/storage_classes.h"
 #include "metad/admin/routes.h"
+#include "metad/admin/routes/small_files.h"
 #include "metad/admin/routes/tree_orders.h"
 #include "metad/admin/routes/user_scope.h"
 #include "metad/chunks/repair/planner.h"
@@ -276,7 +277,14 @@ void show_or_set_policy(Office& at, const ApiRequest& request, const ApiDone& do
     if (request.method == "DELETE") settings = {{std::string(kPolicyName), Json()}};
     with_path(at, request, done, [=, &at](InodeId ino, const std::string& path) {
         set_rules(at, ino, path, settings, done, [=, &at] {
-            done({200, policy_json(at, ino, path)});
+            const auto answer = [done, policy = policy_json(at, ino, path)](const Json& small) {
+                Json all = policy;
+                all.set("too_small", small);
+                done({200, all});
+            };
+            const bool counts =
+                request.method == "GET" && at.leader.state.policy_of(ino).is_coded();
+            counts ? count_small_files(at.leader, ino, answer) : answer(Json());
         });
     });
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The changes between snapshots, and the largest directories, against what a mount shows.
+#include "metad/replica.h"
 #include "tests/unit/snapshots/fixture.h"
 #include "tests/unit/tier.h"
 
@@ -176,6 +177,33 @@ TEST_CASE("snapshot diff: the position in a deep tree stays short and survives t
     CHECK(t.ask("GET", "/diff", arguments).status == 404);
     t.snapshot("old");
     CHECK(t.ask("GET", "/diff", arguments).status == 400);
+}
+
+TEST_CASE_FIXTURE(SnapshotCluster, "tree scans: a coded policy counts the files too small for it") {
+    cluster.leading().replica(0)->service().leader()->settings.coded_min_bytes = 100'000;
+    const auto set_policy = [this](const char* path, const char* policy) {
+        REQUIRE(cluster.admin({"PUT", "/policy", {{"path", path}, {"policy", policy}}}).is_ok());
+    };
+    const auto too_small = [this](const char* path) {
+        return cluster.admin({"GET", "/policy", {{"path", path}}}).json["too_small"];
+    };
+    for (const char* dir : {"/top/many", "/top/replicated"}) REQUIRE(a.make_directory(dir).is_ok());
+    for (int i = 0; i < 100; ++i)
+        REQUIRE(a.put(fmt::format("/top/many/{}", i), pattern(1, 5'000)).is_ok());
+    REQUIRE(a.hard_link("/top/many/0", "/top/link").is_ok());
+    REQUIRE(a.put("/top/inline", pattern(1, 100)).is_ok());
+    REQUIRE(a.put("/top/large", pattern(1, 100'000)).is_ok());
+    REQUIRE(a.put("/top/replicated/small", pattern(1, 5'000)).is_ok());
+    REQUIRE(a.sync_all().is_ok());
+    set_policy("/top", "ec:2+1");
+    set_policy("/top/replicated", "replica:3");
+    const Json count = too_small("/top");
+    CHECK(count["files"].number() == 100);
+    CHECK(count["bytes"].number() == 500'000);
+    CHECK(count["examined_files"].number() == 103);
+    CHECK(count["complete"].flag());
+    CHECK(too_small("/top/many/7")["bytes"].number() == 5'000);
+    CHECK(too_small("/top/replicated").is_null());
 }
 
 TEST_CASE("tree scans: any cursor is refused or continues") {
