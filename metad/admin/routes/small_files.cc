@@ -68,8 +68,10 @@ private:
                 page.directories = {{dir.ino, dir.is_coded, listed.entries.back()->cookie}};
             for (const auto& entry : listed.entries) {
                 // As in dirstat, a file with several names counts in one directory.
-                const auto attr = state_.inode(InodeId{entry->ino});
-                if (attr && attr->parent == dir.ino.value) add(*attr, dir.is_coded, &page);
+                const InodeId ino{entry->ino};
+                const auto attr = state_.inode(ino);
+                if (attr && (S_ISDIR(attr->mode) || state_.directory_of(ino) == dir.ino))
+                    add(*attr, dir.is_coded, &page);
             }
         };
         if (!state_.try_read(read, retry)) return false;
