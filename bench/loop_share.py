@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures which share of a program's processor time its event loop takes in bulk I/O.
+"""Measures which share of a program's processor time its event loop takes in I/O.
 
 The loop is the only part that cannot use a second core, so its time bounds the throughput on any
 number of cores. Writes and reads files in DIR, a mount of a cluster on this machine, under `perf`.
@@ -24,6 +24,7 @@ from .prerequisites import require_packages
 PROGRAMS = "lumeofs-fuse", "lumeofs-chunkd"
 SAMPLES_PER_SECOND = 499
 MIB = 1 << 20
+SMALL_READS = 100_000
 
 
 def write(path: Path, mib: int, misalignment: int) -> None:
@@ -42,6 +43,12 @@ def read(path: Path) -> None:
             pass
 
 
+def read_at_random(path: Path) -> None:
+    subprocess.run(["fio", "--name=reads", f"--filename={path}", "--readonly", "--rw=randread",
+                    "--bs=4k", "--direct=1", "--ioengine=libaio", "--iodepth=32", "--norandommap",
+                    f"--io_size={4 * SMALL_READS}k"], stdout=subprocess.DEVNULL, check=True)
+
+
 def sample(task: Callable[[Path], None], paths: Sequence[Path]) -> list[str]:
     """Runs the task on all paths at once. Returns a call stack for each sample of the machine."""
     with tempfile.TemporaryDirectory() as directory:
@@ -58,7 +65,7 @@ def sample(task: Callable[[Path], None], paths: Sequence[Path]) -> list[str]:
         return subprocess.check_output(script, text=True, stderr=subprocess.DEVNULL).split("\n\n")
 
 
-def report(workload: str, stacks: Sequence[str], gib: float) -> None:
+def report(workload: str, stacks: Sequence[str], amount: float, unit: str) -> None:
     total: Counter[str] = Counter()
     loop: Counter[str] = Counter()
     for stack in stacks:
@@ -68,9 +75,9 @@ def report(workload: str, stacks: Sequence[str], gib: float) -> None:
     for program in PROGRAMS:
         if total[program] == 0:
             sys.exit(f"{program} did not run on this machine")
-        seconds = total[program] / SAMPLES_PER_SECOND / gib
+        seconds = total[program] / SAMPLES_PER_SECOND / amount
         share = loop[program] / total[program]
-        print(f"{workload}, all {program}: {seconds:.2f} s/GiB, {share:.0%} on the loop")
+        print(f"{workload}, all {program}: {seconds:.2f} {unit}, {share:.0%} on the loop")
 
 
 def main() -> None:
@@ -85,15 +92,17 @@ def main() -> None:
         parser.error("--streams and --mib must be positive")
     if os.geteuid() != 0:
         parser.error("it needs root")
-    require_packages({"perf": "linux-perf"})
+    require_packages({"perf": "linux-perf", "fio": "fio"})
     gib = options.streams * options.mib / 1024
     with tempfile.TemporaryDirectory(dir=options.directory) as directory:
         paths = [Path(directory) / str(number) for number in range(options.streams)]
         task = partial(write, mib=options.mib, misalignment=16 if options.unaligned else 0)
-        report("write", sample(task, paths), gib)
+        report("write", sample(task, paths), gib, "s/GiB")
         time.sleep(1)  # the write leases end
         Path("/proc/sys/vm/drop_caches").write_text("1")
-        report("read", sample(read, paths), gib)
+        report("read", sample(read, paths), gib, "s/GiB")
+        stacks = sample(read_at_random, paths[:1])
+        report("4 KiB reads, 32 in flight", stacks, SMALL_READS / 1e6, "µs per read")
 
 
 if __name__ == "__main__":
