@@ -33,6 +33,7 @@
 
 #include "common/env/loop.h"
 #include "common/rpc/doorway.h"
+#include "common/rpc/transfer_batches.h"
 
 struct nng_aio;
 struct nng_stream;
@@ -49,7 +50,7 @@ public:
 // Shared by a transport and the parts that may outlive it. `loop` is not touched after gone.
 class NngHub {
 public:
-    explicit NngHub(Loop& l) : loop(l) {}
+    explicit NngHub(Loop& l) : loop(l), batches(l) {}
 
     Loop& loop;
 
@@ -68,6 +69,7 @@ public:
     bool held = false;
     std::vector<std::function<void()>> after_hold;
 
+    TransferBatches batches;                      // on the loop
     Doorway doorway;                              // on the loop
     std::map<std::string, std::string> refusals;  // by address, as they were last logged
 

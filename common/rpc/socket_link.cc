@@ -2,6 +2,7 @@
 #include "common/rpc/socket_link.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "common/base/assert.h"
@@ -16,10 +17,15 @@ constexpr int kBulkCredit = 8;
 constexpr uint64_t kFramesBeforeBurst = 2;
 constexpr uint64_t kBurstBytesMax = 32 * 1024;
 
-bool links_chunkd_to_server(const Conversation& conversation) {
-    Role one = conversation.own_role(), other = conversation.peer().role;
+int next_bulk_credit(int credit, const Reception& got) {
+    return got.bytes >= kReadOnWorkerMin ? kBulkCredit : std::max(credit - 1, 0);
+}
+
+bool links_chunkd_to(Role role, const Conversation* conversation) {
+    if (conversation == nullptr) return false;
+    Role one = conversation->own_role(), other = conversation->peer().role;
     if (one != Role::chunkd) std::swap(one, other);
-    return one == Role::chunkd && (other == Role::chunkd || other == Role::metad);
+    return one == Role::chunkd && other == role;
 }
 
 }  // namespace
@@ -62,7 +68,9 @@ void SocketLink::go_on_with_handshake() {
 
 void SocketLink::opened() {
     state_ = State::open;
-    sends_bursts_ = conversation_ != nullptr && links_chunkd_to_server(*conversation_);
+    sends_bursts_ =
+        links_chunkd_to(Role::chunkd, conversation_) || links_chunkd_to(Role::metad, conversation_);
+    may_batch_ = links_chunkd_to(Role::client, conversation_);
     hub_->loop.cancel(deadline_);
     hub_->doorway.leave(handshake_.number);
     if (handshake_.dialler) hub_->refusals.erase(handshake_.peer_address);
@@ -80,18 +88,20 @@ void SocketLink::opened() {
 // A short read ends an event of the loop: new bytes cause another one, and a hang-up causes two.
 // Other reads go on until they find nothing, because they may stand for events that were skipped.
 void SocketLink::readable(bool is_event) {
+    has_skipped_event_ = worker_receives_;
     if (has_ended() || worker_receives_) return;
     if (paused_) {
         reads_later_ = true;
         return;
     }
     if (bulk_credit_ > 0 && socket_.available() >= kReadOnWorkerMin) return receive_on_worker({});
+    if (is_batched()) return receive_in_batch();
     Reception got;
     receive_once(socket_, *speaker_, kReadOnLoopMax, &got);
     if (got.bytes == 0 && got.end == 0) return;
     const bool reads_on = !is_event || !got.is_short;
     if (is_in_handshake()) return deliver(std::move(got), reads_on);
-    bulk_credit_ = got.bytes >= kReadOnWorkerMin ? kBulkCredit : std::max(bulk_credit_ - 1, 0);
+    bulk_credit_ = next_bulk_credit(bulk_credit_, got);
     got.has_bulk_payload() ? receive_on_worker(std::move(got)) : deliver(std::move(got), reads_on);
 }
 
@@ -106,6 +116,39 @@ void SocketLink::receive_on_worker(Reception begun) {
                        });
 }
 
+void SocketLink::receive_in_batch() {
+    if (std::exchange(awaits_batch_to_receive_, true)) return;
+    hub_->batches.add([link = weak_from_this()]() -> std::optional<TransferBatches::Transfer> {
+        const auto self = link.lock();
+        if (!self) return {};
+        self->awaits_batch_to_receive_ = false;
+        if (self->has_ended() || self->worker_receives_) return {};
+        if (!self->paused_) return self->lend_receiving();
+        self->reads_later_ = true;
+        return {};
+    });
+}
+
+// The job empties the socket, so it stands for all events before it.
+TransferBatches::Transfer SocketLink::lend_receiving() {
+    struct Outcome {
+        Reception got;
+        bool is_all = false;
+    };
+    const auto outcome = std::make_shared<Outcome>();
+    worker_receives_ = true;
+    has_skipped_event_ = false;
+    return {[this, outcome] {
+                outcome->is_all = receive_all(socket_, *speaker_, kReadOnLoopMax, &outcome->got);
+            },
+            [this, outcome, self = shared_from_this()] {
+                worker_receives_ = false;
+                if (state_ != State::open) return close_socket();
+                bulk_credit_ = next_bulk_credit(bulk_credit_, outcome->got);
+                deliver(std::move(outcome->got), has_skipped_event_ || !outcome->is_all);
+            }};
+}
+
 void SocketLink::deliver(Reception got, bool reads_on) {
     const Status& status = got.status;
     received_ += got.bytes;
@@ -116,6 +159,7 @@ void SocketLink::deliver(Reception got, bool reads_on) {
         // Held for the call, so that a callback may replace the events or drop the link.
         auto events = events_;
         if (state_ != State::open || !events || !events->on_frame) break;
+        if (may_batch_) hub_->batches.count(frame.kind);
         events->on_frame(std::move(frame));
     }
     if (has_ended()) return;
@@ -149,8 +193,13 @@ void SocketLink::pause(bool paused) {
 // to send_when_possible(): so a failure is never told from inside send().
 void SocketLink::speak() {
     if (awaits_room_ || worker_sends_) return;
-    const bool is_bulk = speaker_->waiting() >= Buffer::kBulkBytes && speaker_->last_word().is_ok();
-    if (is_bulk) return send_on_worker();
+    if (speaker_->waiting() > 0 && speaker_->last_word().is_ok()) {
+        if (speaker_->waiting() >= Buffer::kBulkBytes) {
+            auto [work, done] = lend_sending();
+            return hub_->loop.offload(std::move(work), std::move(done));
+        }
+        if (is_batched()) return send_in_batch();
+    }
     View pieces[FrameWriter::kMaxPieces];
     while (const size_t count = speaker_->gather(pieces)) {
         const size_t taken = socket_.is_open() ? socket_.send(pieces, count) : 0;
@@ -169,20 +218,29 @@ void SocketLink::resume_sending(size_t sent_meanwhile) {
     speak();
 }
 
-void SocketLink::send_on_worker() {
+void SocketLink::send_in_batch() {
+    if (std::exchange(has_burst_, true)) return;
+    hub_->batches.add([link = weak_from_this()]() -> std::optional<TransferBatches::Transfer> {
+        const auto self = link.lock();
+        if (!self || !std::exchange(self->has_burst_, false)) return {};
+        if (self->has_ended() || self->awaits_room_ || self->worker_sends_) return {};
+        return self->lend_sending();
+    });
+}
+
+TransferBatches::Transfer SocketLink::lend_sending() {
     const auto done = std::make_shared<Transmission>();
     backlog_ = speaker_->waiting();
     worker_sends_ = true;
-    hub_->loop.offload([this, done] { *done = send_bulk(socket_, *speaker_); },
-                       [this, done, self = shared_from_this()] {
-                           worker_sends_ = false;
-                           if (state_ != State::open) return close_socket();
-                           sent_ += done->bytes;
-                           for (Frame& frame : std::exchange(queued_, {}))
-                               speaker_->push(std::move(frame));
-                           awaits_room_ = done->is_blocked;
-                           awaits_room_ ? send_when_possible() : speak();
-                       });
+    return {[this, done] { *done = send_bulk(socket_, *speaker_); },
+            [this, done, self = shared_from_this()] {
+                worker_sends_ = false;
+                if (state_ != State::open) return close_socket();
+                sent_ += done->bytes;
+                for (Frame& frame : std::exchange(queued_, {})) speaker_->push(std::move(frame));
+                awaits_room_ = done->is_blocked;
+                awaits_room_ ? send_when_possible() : speak();
+            }};
 }
 
 // While a worker sends, the socket has bytes that sent_ does not count yet.
@@ -194,6 +252,7 @@ uint64_t SocketLink::taken() const {
 bool SocketLink::send(Frame frame) {
     LFS_ASSERT(frame.body.size() <= kMaxBodyBytes && frame.payload.size() <= kMaxPayloadBytes);
     if (state_ != State::open || waiting() > kMaxQueuedBytesPerLink) return false;
+    if (may_batch_) hub_->batches.count(frame.kind);
     if (worker_sends_) {
         backlog_ += kFrameHeaderBytes + frame.body.size() + frame.payload.size();
         queued_.push_back(std::move(frame));
@@ -223,6 +282,11 @@ void SocketLink::send_burst() {
     if (std::exchange(has_burst_, false) && state_ == State::open) speak();
 }
 
+void SocketLink::send_before_closing() {
+    may_batch_ = false;
+    send_burst();
+}
+
 void SocketLink::set_events(LinkEvents events) {
     events_ = std::make_shared<LinkEvents>(std::move(events));
 }
@@ -248,13 +312,13 @@ void SocketLink::close_socket() {
 void SocketLink::abandon() {
     events_.reset();
     if (hub_->gone()) return;
-    send_burst();
+    send_before_closing();
     shut();
 }
 
 void SocketLink::close() {
     if (state_ != State::open) return;
-    send_burst();
+    send_before_closing();
     state_ = State::closing;
     end_stream();
     fail_later(Status(Errc::disconnected, "closed here"));

@@ -10,9 +10,10 @@
 // Between a chunkd and another server, a burst of small frames shares one system call: only the
 // first two after a reception leave at once, and the rest follow the tasks that are already queued.
 //
-// Small messages stay on the loop, because a hand-off would cost more than they do. For bulk data
-// the loop lends one direction of the socket and the speaker to a worker (Loop::offload), and does
-// not touch it until that job is done.
+// For bulk data the loop lends one direction of the socket and the speaker to a worker
+// (Loop::offload), and does not touch it until that job is done. Small messages stay on the loop,
+// because a hand-off would cost more than they do. Those between clients and chunkds go to workers
+// too when there are enough to share a hand-off (transfer_batches.h).
 // single-thread: the loop, which must be able to watch descriptors, except for those jobs.
 #pragma once
 
@@ -90,10 +91,15 @@ private:
     Status why_ended(ssize_t end) const;
     void receive();
     void receive_on_worker(Reception begun);
+    void receive_in_batch();
+    TransferBatches::Transfer lend_receiving();
+    bool is_batched() const { return may_batch_ && hub_->batches.is_busy(); }
     void speak();
     bool joins_burst();
     void send_burst();
-    void send_on_worker();
+    void send_before_closing();
+    void send_in_batch();
+    TransferBatches::Transfer lend_sending();
     void close_socket();
     void abandon();  // the link was dropped: close without an event
 
@@ -112,7 +118,10 @@ private:
     int bulk_credit_ = 0;        // small reads until no more bulk data is expected
     uint64_t frames_since_reception_ = 0;
     bool sends_bursts_ = false;
-    bool has_burst_ = false;  // send_burst() is posted
+    bool has_burst_ = false;  // frames wait for send_burst() or for a batch
+    bool may_batch_ = false;
+    bool awaits_batch_to_receive_ = false;
+    bool has_skipped_event_ = false;  // while a worker receives
     bool paused_ = false;
     bool reads_later_ = false;  // when it is not paused any more
 };

@@ -10,6 +10,12 @@ constexpr uint64_t kBytesPerTurn = uint64_t{2} << 20;
 
 bool is_bulk(const Frame& frame) { return frame.payload.size() >= Buffer::kBulkBytes; }
 
+void precompute_checksums(Reception* reception) {
+    for (Frame& frame : reception->frames) {
+        if (is_bulk(frame)) frame.payload.precompute_checksums();
+    }
+}
+
 }  // namespace
 
 bool Reception::has_bulk_payload() const { return std::ranges::any_of(frames, is_bulk); }
@@ -37,9 +43,14 @@ void receive_bulk(NngDescriptor& socket, Speaker& speaker, Reception* into) {
     while (into->frames.empty() && into->bytes < kBytesPerTurn) {
         if (!receive_once(socket, speaker, SIZE_MAX, into)) break;
     }
-    for (Frame& frame : into->frames) {
-        if (is_bulk(frame)) frame.payload.precompute_checksums();
+    precompute_checksums(into);
+}
+
+bool receive_all(NngDescriptor& socket, Speaker& speaker, size_t most, Reception* into) {
+    while (into->bytes < most && receive_once(socket, speaker, SIZE_MAX, into)) {
     }
+    precompute_checksums(into);
+    return into->bytes < most;
 }
 
 Transmission send_bulk(NngDescriptor& socket, Speaker& speaker) {

@@ -20,6 +20,7 @@
 #include "common/base/prng.h"
 #include "common/rpc/connector.h"
 #include "common/rpc/padding.h"
+#include "common/rpc/transfer_batches.h"
 #include "common/wire/frame.h"
 #include "tests/unit/common/rpc/raw_client.h"
 #include "tests/unit/common/rpc/rpc_fixture.h"
@@ -541,12 +542,13 @@ TEST_CASE("dials that time out leave nothing behind that is in use") {
 
 // Both ends of one link, without a peer on it.
 struct BareLink {
-    BareLink(Kind kind, LinkEvents events) : server(kind, nullptr), client(kind, nullptr) {
+    BareLink(Kind kind, LinkEvents events, Role role = Role::metad)
+        : server(kind, nullptr), client(kind, nullptr) {
         Count both;
         server.on([&] {
             auto listening = server.transport->listen(
                 "127.0.0.1:0",
-                [] { return hello_of(Role::metad); },
+                [role] { return hello_of(role); },
                 {},
                 [&](std::shared_ptr<Link> link) {
                     from = std::move(link);
@@ -680,5 +682,79 @@ TEST_CASE("a link that ends while workers move its data tells its owner once") {
             REQUIRE(closed.reaches(2));
         }
         CHECK(closed.get() == 2);
+    }
+}
+
+TEST_CASE("few calls to a chunkd leave at once; more leave in a batch, or before a close") {
+    constexpr uint64_t kCalls = 2 * TransferBatches::kCallsOnLoopMax;
+    Role role = Role::chunkd;
+    bool closes = false;
+    SUBCASE("open") {}
+    SUBCASE("closed") { closes = true; }
+    SUBCASE("a metad gets each at once") { role = Role::metad; }
+    Count came, closed;
+    BareLink link(Kind::nng, {}, role);
+    link.server.on([&] {
+        link.from->set_events(
+            {[&](const Frame&) { came.add(); }, [&](const Status&) { closed.add(); }});
+    });
+    link.client.on([&] {
+        for (uint64_t number = 1; number <= kCalls; ++number) {
+            link.to->send({.kind = FrameKind::request, .body = {}, .payload = {}});
+            const bool waits = role == Role::chunkd && number > TransferBatches::kCallsOnLoopMax;
+            CHECK((link.to->waiting() > 0) == waits);
+        }
+        if (closes) link.to->close();
+    });
+    CHECK(came.reaches(kCalls));
+    CHECK(closed.reaches(closes ? 1 : 0));
+}
+
+TEST_CASE("batched calls keep their order and bytes through pauses, and a close is noticed") {
+    constexpr uint64_t kCalls = 4'000, kInFlight = 40;
+    Buffer bytes = Buffer::allocate(1 << 20);
+    Prng prng(2);
+    for (uint8_t& byte : bytes.mutable_view()) byte = static_cast<uint8_t>(prng.next());
+    const auto payload_of = [&](uint64_t number) {
+        Prng dice(number);
+        return bytes.slice(dice.below(1 << 19), dice.below(dice.chance(1, 200) ? 1 << 19 : 5'000));
+    };
+    for (Kind kind : {Kind::nng, Kind::plain, Kind::sealed, Kind::sealed_plain}) {
+        CAPTURE(name_of(kind));
+        Count right, closed;
+        uint64_t sent = 0, answered = 0;
+        BareLink link(kind, {}, Role::chunkd);
+        const auto ask = [&] {
+            link.to->send(
+                {.kind = FrameKind::request, .request_id = sent++, .body = {}, .payload = {}});
+        };
+        const auto answer = [&](Frame frame) {
+            if (frame.request_id % 100 == 0) {
+                link.from->pause(true);
+                link.server.loop.after(kMillisecond, [&] {
+                    if (link.from) link.from->pause(false);
+                });
+            }
+            frame.kind = FrameKind::reply;
+            frame.payload = payload_of(frame.request_id);
+            link.from->send(std::move(frame));
+        };
+        const auto check = [&](const Frame& frame) {
+            const bool is_same =
+                as_text(frame.payload.view()) == as_text(payload_of(answered).view());
+            if (frame.request_id == answered++ && is_same) right.add();
+            if (sent < kCalls + kInFlight) ask();
+            if (answered == kCalls) link.to->close();
+        };
+        link.server.on([&] {
+            link.from->set_events({answer, [&](const Status&) { closed.add(); }});
+        });
+        link.client.on([&] {
+            link.to->set_events({check, [&](const Status&) { closed.add(); }});
+            while (sent < kInFlight) ask();
+        });
+        CHECK(right.reaches(kCalls));
+        CHECK(closed.reaches(2));
+        link.server.on([&] { link.from.reset(); });
     }
 }
