@@ -544,6 +544,15 @@ TEST_CASE("dials that time out leave nothing behind that is in use") {
 struct BareLink {
     BareLink(Kind kind, LinkEvents events, Role role = Role::metad)
         : server(kind, nullptr), client(kind, nullptr) {
+        if (role == Role::chunkd && (kind == Kind::sealed || kind == Kind::sealed_plain)) {
+            auto keys = cluster_keys();
+            keys->own_ticket = [](const std::string& address, const Hello& own) {
+                auth::Pass pass = cluster_keys()->pass_for(address, own).value();
+                pass.role = Role::chunkd;
+                return pass;
+            };
+            client.use_keys(std::move(keys));
+        }
         Count both;
         server.on([&] {
             auto listening = server.transport->listen(
