@@ -7,14 +7,19 @@
 #   -DLUMEO_PROFILE=generate|use       profile-guided, with g++ (packaging/profile-daemons, scripts/dev seeds)
 #   -DLUMEO_HARDEN=OFF                 faster code without hardening, only for the simulation (scripts/dev seeds)
 #   -DLUMEO_PLANTED_BUGS=ON            builds the planted bugs of tests/sim (never for production)
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(lumeofs VERSION 0.4.0 LANGUAGES C CXX)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
+    message(FATAL_ERROR "LumeoFS needs GCC 16 or later, and ${CMAKE_CXX_COMPILER} is "
+        "${CMAKE_CXX_COMPILER_VERSION}. See \"Compiler\" in CONTRIBUTING.md.")
+endif()
 
 if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE RelWithDebInfo)
 endif()
 set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1")
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_C_STANDARD 23)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
@@ -42,8 +47,8 @@ if(MOLD)
     add_link_options(-fuse-ld=mold)
 endif()
 
-# -Wno-restrict: g++ 12 sees overlaps in std::string that are not there (GCC bug 105651).
-add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wswitch-enum -Wno-restrict
+# -Wno-cpp: Debian 12's Abseil includes <ciso646>, which has a #warning.
+add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wswitch-enum -Wno-cpp
     -fpch-preprocess)
 # Off by default: a new compiler's warnings must not stop a user's or a packager's build.
 option(LUMEO_DEVELOPMENT "Treat warnings as errors, and trade memory for compile time" OFF)
@@ -79,7 +84,7 @@ if(LUMEO_HARDEN)
     # The rooms go into liblumeofs too, and a precompiled header fits one kind of code only. With
     # hidden names that nobody may replace, a program is linked to the same code as with -fPIE.
     add_compile_options(-fPIC -fvisibility=hidden -fno-semantic-interposition)
-    add_link_options(-pie LINKER:-z,relro,-z,now)
+    add_link_options($<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:-pie> LINKER:-z,relro,-z,now)
 else()
     add_compile_options(-fno-pie)
     add_link_options(-no-pie)
@@ -108,6 +113,16 @@ if(LUMEO_SANITIZE STREQUAL "address")
 elseif(LUMEO_SANITIZE STREQUAL "thread")
     add_compile_options(-fsanitize=thread)
     add_link_options(-fsanitize=thread)
+endif()
+if(LUMEO_SANITIZE)
+    execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libasan.so
+        OUTPUT_VARIABLE sanitizer OUTPUT_STRIP_TRAILING_WHITESPACE)
+    file(REAL_PATH ${sanitizer} sanitizer)
+    cmake_path(GET sanitizer PARENT_PATH CMAKE_BUILD_RPATH)
+else()
+    # The hosts' libstdc++ is older than the compiler's, so each file has a private copy. The system's
+    # C++ libraries use the system's, and must get no stream or locale of ours.
+    add_link_options(-static-libstdc++ LINKER:--exclude-libs=libstdc++.a)
 endif()
 if(LUMEO_PLANTED_BUGS)
     add_compile_definitions(LUMEO_PLANTED_BUGS=1)

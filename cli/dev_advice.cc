@@ -26,7 +26,7 @@ std::vector<Json> with_dev_advice(const Call& call, std::vector<Json> problems) 
             for (const DevDaemon& daemon : daemons) {
                 const std::string address = "127.0.0.1:" + std::to_string(daemon.port);
                 if (step["command"].text() == start_command(daemon.role, address) &&
-                    subject.find(address) != std::string::npos) {
+                    subject.contains(address)) {
                     step.set("command", "lumeofs dev start " + daemon.name);
                 }
             }

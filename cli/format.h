@@ -9,7 +9,11 @@
 
 namespace lumeofs::cli {
 
-using fmt::format;
+// An object, so that argument-dependent lookup does not also find std::format.
+inline constexpr auto format = []<typename... Args>(fmt::format_string<Args...> text,
+                                                    Args&&... args) {
+    return fmt::format(text, std::forward<Args>(args)...);
+};
 using Rows = std::vector<std::vector<std::string>>;
 
 void print(std::string_view text);

@@ -129,11 +129,11 @@ std::vector<std::string_view> nearest_commands(std::string_view typed) {
 }  // namespace
 
 std::string help_heading(std::string_view command) {
-    if (command.find(' ') == std::string_view::npos) {
+    if (!command.contains(' ')) {
         std::string word = " ";
         word.append(command).append(" ");
         for (const Topic& topic : kTopics) {
-            if (topic.commands.find(word) != std::string_view::npos) return topic.heading;
+            if (topic.commands.contains(word)) return topic.heading;
         }
     }
     return "Subcommands";

@@ -23,7 +23,7 @@ foreach(target ${precompiled})
         <optional> <set> <string> <variant> <vector> <common/base/log.h> <common/wire/messages.h>)
 endforeach()
 target_compile_options(lumeo_precompiled_for_doctest PRIVATE -fexceptions)
-lumeo_seldom_runs(lumeo_precompiled_for_doctest)  # g++ 14 rejects a header of another -O level
+lumeo_seldom_runs(lumeo_precompiled_for_doctest)  # g++ rejects a header of another -O level
 lumeo_off_data_path(lumeo_precompiled_seldom)
 
 lumeo_room(auth common/auth LINKS lumeo_wire OpenSSL::SSL)

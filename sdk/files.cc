@@ -9,7 +9,6 @@
 #include <algorithm>
 #include <cstring>
 
-#include "common/base/copy_bytes.h"
 #include "sdk/paths.h"
 #include "sdk/work.h"
 
@@ -109,7 +108,7 @@ void read_on(
         size_t end = at;
         for (const Buffer& part : data.parts) {
             LFS_ASSERT(part.size() <= at + piece - end);
-            copy_bytes(part.view(), all.data() + end);
+            std::ranges::copy(part.view(), all.data() + end);
             end += part.size();
         }
         read_on(call, file, end < at + piece ? all.first(end) : all, offset, end);

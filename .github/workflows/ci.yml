@@ -25,6 +25,12 @@ jobs:
         with:
           fetch-depth: 0  # the linters and the upgrade tests read the history
           persist-credentials: false
+      # The compiler comes from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+          generate-run-shell: false
+          micromamba-binary-path: /usr/local/bin/micromamba
       - run: .ci/prepare --lint
       - uses: actions/cache@v5
         with:

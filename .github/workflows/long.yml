@@ -27,16 +27,13 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      - run: .ci/prepare --full
-      # Some suites install their tools from conda-forge and npm.
+      # The compiler, Node.js and the tools of some suites come from conda-forge.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
           generate-run-shell: false
           micromamba-binary-path: /usr/local/bin/micromamba
-      - uses: actions/setup-node@v6
-        with:
-          node-version: lts/*
+      - run: .ci/prepare --full
       - uses: actions/cache/restore@v5
         with:
           path: /var/cache/ccache

@@ -18,13 +18,13 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - run: .ci/prepare --release
-      # Four libraries come from conda-forge.
+      # The compiler and four libraries come from conda-forge.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
           generate-run-shell: false
           micromamba-binary-path: /usr/local/bin/micromamba
+      - run: .ci/prepare --release
       - run: >-
           env -u SIGNING_KEY scripts/dev release --key <(printenv SIGNING_KEY)
           --version "$GITHUB_REF_NAME" --url "$URL" --earlier "$URL" --registry "$REGISTRY"

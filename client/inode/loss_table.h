@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <map>
+#include <ranges>
 #include <utility>
 
 #include "client/base/types.h"
@@ -61,14 +62,7 @@ struct LossEntry {
 class LossTable {
 public:
     using Records = std::map<LossKey, LossEntry>;
-    // Clang 14 cannot parse std::ranges::subrange.
-    struct Range {
-        Records::const_iterator first, last;
-
-        Records::const_iterator begin() const { return first; }
-        Records::const_iterator end() const { return last; }
-        bool empty() const { return first == last; }
-    };
+    using Range = std::ranges::subrange<Records::const_iterator>;
     // A null entry: the record is gone.
     using Watcher = std::function<void(const LossKey&, const LossEntry*)>;
 

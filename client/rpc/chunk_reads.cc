@@ -5,7 +5,6 @@
 
 #include "client/rpc/chunk_client.h"
 #include "client/rpc/chunk_read.h"
-#include "common/base/copy_bytes.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
@@ -26,7 +25,8 @@ constexpr uint64_t kHedgeBurstBytes = kMaxIoBytes;
 Buffer padded(Buffer bytes, uint64_t length) {
     if (bytes.size() >= length) return bytes;
     Buffer all = Buffer::allocate(length);
-    std::fill(copy_bytes(bytes.view(), all.mutable_data()), all.mutable_data() + length, 0);
+    std::fill(
+        std::ranges::copy(bytes.view(), all.mutable_data()).out, all.mutable_data() + length, 0);
     return all;
 }
 

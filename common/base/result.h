@@ -7,8 +7,8 @@
 // Immutable value semantics; thread-compatible.
 #pragma once
 
+#include <expected>
 #include <utility>
-#include <variant>
 
 #include "common/base/assert.h"
 #include "common/base/status.h"
@@ -18,28 +18,28 @@ namespace lumeofs {
 template <typename T>
 class [[nodiscard]] Result {
 public:
-    Result(T value) : state_(std::in_place_index<0>, std::move(value)) {}        // NOLINT: implicit
-    Result(Status status) : state_(std::in_place_index<1>, std::move(status)) {  // NOLINT: implicit
-        LFS_ASSERT(!std::get<1>(state_).is_ok());
+    Result(T value) : state_(std::in_place, std::move(value)) {}        // NOLINT: implicit
+    Result(Status status) : state_(std::unexpect, std::move(status)) {  // NOLINT: implicit
+        LFS_ASSERT(!state_.error().is_ok());
     }
     Result(Errc code) : Result(Status(code)) {}  // NOLINT: implicit
 
-    bool is_ok() const { return state_.index() == 0; }
+    bool is_ok() const { return state_.has_value(); }
     explicit operator bool() const { return is_ok(); }
-    Errc code() const { return is_ok() ? Errc::ok : std::get<1>(state_).code(); }
-    Status status() const { return is_ok() ? Status() : std::get<1>(state_); }
+    Errc code() const { return is_ok() ? Errc::ok : state_.error().code(); }
+    Status status() const { return is_ok() ? Status() : state_.error(); }
 
     T& value() & {
         LFS_ASSERT(is_ok());
-        return std::get<0>(state_);
+        return *state_;
     }
     const T& value() const& {
         LFS_ASSERT(is_ok());
-        return std::get<0>(state_);
+        return *state_;
     }
     T&& value() && {
         LFS_ASSERT(is_ok());
-        return std::get<0>(std::move(state_));
+        return *std::move(state_);
     }
     T* operator->() { return &value(); }
     const T* operator->() const { return &value(); }
@@ -48,7 +48,7 @@ public:
     T&& operator*() && { return std::move(*this).value(); }
 
 private:
-    std::variant<T, Status> state_;
+    std::expected<T, Status> state_;
 };
 
 template <typename T>

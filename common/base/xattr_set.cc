@@ -63,7 +63,7 @@ XattrSet XattrSet::decode(std::string_view bytes) {
     if (bytes.empty() || (bytes.front() != 0 && bytes.front() != 1)) return {};
     std::string_view rest = bytes.substr(1), previous;
     while (const auto one = take_xattr(rest)) {
-        if (one->name <= previous || one->name.find('\0') != std::string_view::npos) return {};
+        if (one->name <= previous || one->name.contains('\0')) return {};
         previous = one->name;
     }
     return rest.empty() ? XattrSet(bytes) : XattrSet();

@@ -50,13 +50,13 @@ std::string nng_address_text(const nng_sockaddr& address) {
     constexpr std::string_view kMapped = "::ffff:";
     const std::string_view host = text.data();
     const uint16_t port = ntohs(address.s_in6.sa_port);
-    if (host.starts_with(kMapped) && host.find('.') != std::string_view::npos)
+    if (host.starts_with(kMapped) && host.contains('.'))
         return fmt::format("{}:{}", host.substr(kMapped.size()), port);
     return fmt::format("[{}]:{}", host, port);
 }
 
 std::string nng_mapped_fallback(int rv, const std::string& host) {
-    const bool is_ipv4 = host.find(':') == std::string::npos;
+    const bool is_ipv4 = !host.contains(':');
     return rv == kFamilyNotConfigured && is_ipv4 ? "[::ffff:" + bare_host(host) + "]" : "";
 }
 

@@ -88,7 +88,7 @@ Result<ClusterSettings> cluster_settings(const CommandLine& given) {
     settings.own_key_store = settings.volume_keys;
     settings.own_key_name = given["--key-secret"];
     LFS_TRY(check_id("--key-secret", settings.own_key_name));
-    if (settings.own_key_name.find('.') != std::string::npos) return settings;
+    if (settings.own_key_name.contains('.')) return settings;
     return Status(Errc::config, "--key-secret must contain a dot, unlike the Secrets of volumes");
 }
 

@@ -74,7 +74,7 @@ std::vector<StagedVolume> StagedVolume::list(const std::string& state_dir) {
     std::filesystem::directory_iterator at(state_dir, error);
     for (; at != std::filesystem::directory_iterator(); at.increment(error)) {
         const std::string name = at->path().filename();
-        if (name.find('+') != std::string::npos)
+        if (name.contains('+'))
             volumes.push_back(StagedVolume(fmt::format("{}/{}", state_dir, name)));
     }
     return volumes;

@@ -85,7 +85,7 @@ bool has_only_plain_mounts(const CallerDirectory& directory) {
     for (std::string line, skipped, device, options; std::getline(table, line);) {
         std::istringstream(line) >> skipped >> skipped >> device >> skipped >> skipped >> options;
         if (device != wanted) continue;
-        if (options.find("idmapped") != std::string::npos) return false;
+        if (options.contains("idmapped")) return false;
         has_any = true;
     }
     return has_any;

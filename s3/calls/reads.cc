@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The calls that read an object.
+#include <algorithm>
 #include <numeric>
 #include <set>
 
-#include "common/base/copy_bytes.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
 #include "common/base/words.h"
@@ -103,7 +103,7 @@ Reply with_length_only(Reply reply, uint64_t length) {
 
 Status read_into(store::ObjectReader& reader, ByteRange range, uint8_t* into) {
     return read_range(reader, range, [&into](std::string_view data) {
-        into = copy_bytes(as_view(data), into);
+        into = std::ranges::copy(as_view(data), into).out;
         return Status();
     });
 }

@@ -216,7 +216,7 @@ Status verify_version_2(const Request& request,
         return matches_version_2(signature, secret, head + path + query);
     };
     // The signature covers the path as it is sent. But a plus sign in it may mean a space.
-    if (request.resource.find('+') == std::string::npos && signs(request.resource)) return {};
+    if (!request.resource.contains('+') && signs(request.resource)) return {};
     // Browsers and proxies change the encoding on the way.
     const std::string bucket = uri_encode("/" + request.bucket, UriPart::path);
     const std::string object = bucket + "/" + uri_encode(request.key, UriPart::path);

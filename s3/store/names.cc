@@ -22,7 +22,7 @@ bool is_bucket_name(std::string_view name) {
 
 Status check_new_bucket(const std::string& name) {
     const std::string dotted = '.' + name + '.';
-    const auto has = [&dotted](const char* part) { return dotted.find(part) != std::string::npos; };
+    const auto has = [&dotted](const char* part) { return dotted.contains(part); };
     const bool is_address = has_only(name, "0123456789.") && std::ranges::count(name, '.') == 3;
     if (name.size() >= 3 && name.size() <= 63 && !has("..") && !has(".-") && !has("-.") &&
         has_only(name, "abcdefghijklmnopqrstuvwxyz0123456789.-") && !is_address)
@@ -37,7 +37,7 @@ Result<std::vector<std::string>> split_key(std::string_view key) {
     };
     if (key.size() > kKeyBytesMax)
         return failure(Fault::key_too_long, "The key is longer than 1024 bytes.");
-    if (key.find('\0') != std::string_view::npos) return no_path("it contains a NUL character");
+    if (key.contains('\0')) return no_path("it contains a NUL character");
     if (key.ends_with('/')) key.remove_suffix(1);
     std::vector<std::string> names;
     for (size_t start = 0; start <= key.size(); start += names.back().size() + 1) {

@@ -6,7 +6,6 @@
 #include "chunkd/replication/roles/primaryship.h"
 #include "chunkd/replication/roles/salvage.h"
 #include "common/base/checksum.h"
-#include "common/base/copy_bytes.h"
 
 namespace lumeofs::replication {
 namespace {
@@ -20,7 +19,7 @@ constexpr Nanos kTellTimeout = 5 * kSecond;
 // Zeros complete the last block, so that the write needs none of that block's old contents.
 NamedWrite padded_to_block(NamedWrite write) {
     Bytes bytes((write.data.size() / kBlockSize + 1) * kBlockSize);
-    copy_bytes(write.data.view(), bytes.data());
+    std::ranges::copy(write.data.view(), bytes.data());
     write.data = Buffer::copy_of(bytes);
     write.checksums.back() = checksum(write.data.view().last(kBlockSize));
     return write;

@@ -3,8 +3,6 @@
 
 #include <algorithm>
 
-#include "common/base/copy_bytes.h"
-
 namespace lumeofs::replication {
 namespace {
 
@@ -18,7 +16,8 @@ Result<NamedWrite> write_from(const wire::ChunkReplyT& reply, Buffer bytes) {
 
 NamedWrite concatenated(NamedWrite head, const NamedWrite& tail) {
     Buffer both = Buffer::allocate(head.data.size() + tail.data.size());
-    copy_bytes(tail.data.view(), copy_bytes(head.data.view(), both.mutable_data()));
+    std::ranges::copy(tail.data.view(),
+                      std::ranges::copy(head.data.view(), both.mutable_data()).out);
     head.data = std::move(both);
     head.checksums.insert(head.checksums.end(), tail.checksums.begin(), tail.checksums.end());
     head.lost.insert(head.lost.end(), tail.lost.begin(), tail.lost.end());

@@ -6,7 +6,6 @@
 #include "chunkd/replication/base/restore_hints.h"
 #include "chunkd/store/disk/sharing.h"
 #include "common/base/checksum.h"
-#include "common/base/copy_bytes.h"
 #include "common/wire/pieces.h"
 
 namespace lumeofs::replication {
@@ -17,8 +16,11 @@ constexpr uint8_t kShardRevision = 0x81;  // no record of a copy begins so
 constexpr size_t kShardRecordBytes = 24;
 
 Bytes shard_record(const Stripe& stripe, uint32_t shard) {
-    Bytes blob = {kShardRevision, uint8_t(shard), uint8_t(stripe.k), uint8_t(stripe.m())};
-    blob.resize(kShardRecordBytes);
+    Bytes blob(kShardRecordBytes);
+    blob[0] = kShardRevision;
+    blob[1] = uint8_t(shard);
+    blob[2] = uint8_t(stripe.k);
+    blob[3] = uint8_t(stripe.m());
     put_le(blob.data() + 4, stripe.blocks);
     put_le(blob.data() + 8, stripe.chunk.value);
     put_le(blob.data() + 16, stripe.sealed.value);
@@ -48,7 +50,7 @@ store::BlockData filled_up(store::BlockData blocks, uint32_t count) {
     if (blocks.plain.size() == count) return blocks;
     Buffer bytes = Buffer::allocate(count * kBlockSize);
     std::memset(bytes.mutable_data(), 0, bytes.size());
-    copy_bytes(blocks.data.view(), bytes.mutable_data());
+    std::ranges::copy(blocks.data.view(), bytes.mutable_data());
     blocks.plain.resize(count, checksum(bytes.view().last(kBlockSize)));
     blocks.hole.resize(count, true);
     blocks.data = std::move(bytes);

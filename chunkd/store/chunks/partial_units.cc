@@ -3,8 +3,6 @@
 
 #include <algorithm>
 
-#include "common/base/copy_bytes.h"
-
 namespace lumeofs::store {
 
 std::vector<uint32_t> units_changed_in_part(const WriteRecord& record) {
@@ -62,7 +60,7 @@ BlockData with_whole_units(const BlockData& repair,
     whole.hole.clear();
     uint8_t* at = whole.data.mutable_data();
     for (const BlockData* part : {&head, &repair, &tail}) {
-        at = copy_bytes(part->data.view(), at);
+        at = std::ranges::copy(part->data.view(), at).out;
         whole.plain.insert(whole.plain.end(), part->plain.begin(), part->plain.end());
         whole.hole.insert(whole.hole.end(), part->hole.begin(), part->hole.end());
     }

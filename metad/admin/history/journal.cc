@@ -47,7 +47,7 @@ size_t Journal::load(const std::string& path, Nanos now) {
 }
 
 void Journal::add(Line line, Nanos now) {
-    if (line.at < 0 || line.text.find('\n') != std::string::npos) return;
+    if (line.at < 0 || line.text.contains('\n')) return;
     const auto [added, is_new] = lines_.try_emplace(std::move(line), arrivals_ + 1);
     if (!is_new) return;
     by_arrival_[++arrivals_] = &added->first;

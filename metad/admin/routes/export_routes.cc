@@ -13,7 +13,7 @@ using ExportEdit = std::function<Status(record::ExportTable&)>;
 Result<ExportRule> requested_rule(const ApiRequest& request) {
     const Json& given = request.arguments;
     const std::string network = standard_network(given["network"].text());
-    if (!Network::parse(network) || network.find('\0') != std::string::npos)
+    if (!Network::parse(network) || network.contains('\0'))
         return Status(
             Errc::inval,
             fmt::format("network must be {}, not '{}'", Network::kExpected, excerpt(network)));

@@ -177,7 +177,7 @@ public:
     template <typename... Args>
     Cursor start(const Args&... args) {
         begin_use(sizeof...(args));
-        int position = 0;
+        [[maybe_unused]] int position = 0;
         (bind(++position, args), ...);
         return Cursor(*this);
     }
