@@ -25,10 +25,15 @@ bool is_set(const char* setting) {
     return value && *value != "0\n";
 }
 
-off_t cached_size(int file) {
+bool has_pages(int file, off_t pages) {
     struct statx found = {};
     statx(file, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, &found);
-    return static_cast<off_t>(found.stx_size);
+    return static_cast<off_t>(found.stx_size) == pages * getpagesize();
+}
+
+// It does nothing while the page is in the cache.
+void read_ahead(int file, off_t page) {
+    posix_fadvise(file, page * getpagesize(), getpagesize(), POSIX_FADV_WILLNEED);
 }
 
 // The kernel announces no change of a size.
@@ -43,14 +48,15 @@ bool comes_true(const Arming& arming, Condition condition) {
     return false;
 }
 
-void write_two_pages(int file, Arming& arming) {
+void write_past_end(int file, Arming& arming) {
     const auto page = static_cast<size_t>(getpagesize());
+    const size_t size = (kTriggerPages + 1) * page;
     const std::unique_ptr<char, void (*)(void*)> pages(
-        static_cast<char*>(std::aligned_alloc(page, 2 * page)), std::free);
+        static_cast<char*>(std::aligned_alloc(page, size)), std::free);
     arming.writer = gettid();
     if (pages) {
-        std::fill_n(pages.get(), 2 * page, 0);
-        [[maybe_unused]] const ssize_t written = pwrite(file, pages.get(), 2 * page, 0);
+        std::fill_n(pages.get(), size, 0);
+        [[maybe_unused]] const ssize_t written = pwrite(file, pages.get(), size, 0);
     }
     arming.is_over = true;
 }
@@ -99,22 +105,32 @@ int TriggerCalls::begin(const std::shared_ptr<Arming>& arming) {
     const int file = triggers_.emplace(arming->node, std::move(opened)).first->second.get();
     written_ = OwnedFd(open_node(root_.get(), arming->node, 0, O_WRONLY | O_DIRECT));
     if (!written_) return errno;
-    writer_ =
-        std::thread([arming, written = written_.get()] { write_two_pages(written, *arming); });
+    writer_ = std::thread([arming, written = written_.get()] { write_past_end(written, *arming); });
 
     arming->step = "the kernel does not mark a file as dirty";
-    const off_t page = getpagesize();
     if (!comes_true(*arming, [&] { return arming->has_write.load(); })) return EAGAIN;
-    posix_fadvise(file, 0, page, POSIX_FADV_WILLNEED);
-    if (!comes_true(*arming, [&] { return cached_size(file) == 2 * page; })) return EAGAIN;
-    posix_fadvise(file, page, page, POSIX_FADV_WILLNEED);
-    return comes_true(*arming, [&] { return cached_size(file) == page; }) ? 0 : EAGAIN;
+    read_ahead(file, 0);
+    read_ahead(file, 1);
+    const auto is_read_again = [&] {
+        read_ahead(file, 0);
+        return arming->has_reread.load();
+    };
+    if (!comes_true(*arming, is_read_again)) return EAGAIN;
+    arming->is_raised = has_pages(file, kTriggerPages + 1);
+    return 0;
+}
+
+int TriggerCalls::lower_size(Arming& arming) {
+    const int file = triggers_.at(arming.node).get();
+    if (!comes_true(arming, [&] { return has_pages(file, kTriggerPages + 1); })) return EAGAIN;
+    read_ahead(file, kTriggerPages);
+    return comes_true(arming, [&] { return has_pages(file, kTriggerPages); }) ? 0 : EAGAIN;
 }
 
 // Only the kernel's branch that marks the inode as dirty raises the size again.
 int TriggerCalls::finish(Arming& arming) {
     end_write();
-    return cached_size(triggers_.at(arming.node).get()) == 2 * off_t{getpagesize()} ? 0 : EAGAIN;
+    return has_pages(triggers_.at(arming.node).get(), kTriggerPages + 1) ? 0 : EAGAIN;
 }
 
 // A descriptor that is open for writing would make `mount -o remount,ro` fail.

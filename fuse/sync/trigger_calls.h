@@ -16,24 +16,29 @@
 
 namespace lumeofs::fusefs {
 
+inline constexpr int kTriggerPages = 2;  // the write adds one
+
 // One attempt to arm a trigger, as far as the loop and the threads share it.
 struct Arming {
     uint64_t node = 0;
     std::string mount_point;
     dev_t device = 0;
     bool is_new_mount = false;
-    const char* step = "";  // that has failed; the thread's until its job has ended
+    const char* step = "";   // that has failed; the thread's until its job has ended
+    bool is_raised = false;  // the size, when begin() has ended
     std::atomic<pid_t> thread = 0, writer = 0;
-    std::atomic<bool> has_write = false;  // the loop holds it
-    std::atomic<bool> is_over = false;    // the write has returned, or the loop has given up
+    std::atomic<bool> has_write = false;   // the loop holds it
+    std::atomic<bool> has_reread = false;  // the loop holds the second READ of page 0
+    std::atomic<bool> is_over = false;     // the write has returned, or the loop has given up
 };
 
 class TriggerCalls {
 public:
     ~TriggerCalls() { close_all(); }
 
-    // It ends while the loop holds the READ of the first page.
+    // It ends while the loop holds the READs of pages 0 and 1.
     int begin(const std::shared_ptr<Arming>& arming);
+    int lower_size(Arming& arming);
     int finish(Arming& arming);  // after the loop's answers; 0: the inode is dirty
     int close(uint64_t node);
     int leave();  // releases the mount, which each open trigger still holds

@@ -19,7 +19,7 @@ constexpr uint64_t kTriggerValidSeconds = uint64_t{1} << 24;
 fuse_attr trigger_attributes(uint64_t node) {
     fuse_attr attr = {};
     attr.ino = node;
-    attr.size = static_cast<uint64_t>(getpagesize());
+    attr.size = kTriggerPages * static_cast<uint64_t>(getpagesize());
     attr.mode = S_IFREG | S_IRUSR | S_IWUSR;
     attr.nlink = 1;
     return attr;
@@ -51,23 +51,33 @@ void TriggerFiles::try_arming(int number) {
     shared->mount_point = session_.options().mount_point;
     shared->device = session_.device();
     attempt_ = Attempt{shared, number};
-    const auto begun = [this, shared](int error) {
-        if (!is_being_armed(shared->node)) return;
+    const auto lowered = [this](int error) {
         release_requests();
         if (error != 0) return end_attempt(error);
-        run([shared](TriggerCalls& calls) { return calls.finish(*shared); },
-            [this, shared](int result) {
-                if (is_being_armed(shared->node)) end_attempt(result);
-            });
+        run_step(&TriggerCalls::finish, [this](int result) { end_attempt(result); });
+    };
+    const auto begun = [this, shared, lowered](int error) {
+        if (!is_being_armed(shared->node)) return;
+        if (error != 0) return lowered(error);
+        if (!shared->is_raised) answer_read(1);
+        run_step(&TriggerCalls::lower_size, lowered);
     };
     run([shared](TriggerCalls& calls) { return calls.begin(shared); }, begun);
+}
+
+void TriggerFiles::run_step(int (TriggerCalls::*step)(Arming&), std::function<void(int)> next) {
+    const std::shared_ptr<Arming> shared = attempt_->shared;
+    run([shared, step](TriggerCalls& calls) { return (calls.*step)(*shared); },
+        [this, shared, next](int error) {
+            if (is_being_armed(shared->node)) next(error);
+        });
 }
 
 void TriggerFiles::release_requests() {
     attempt_->holds = false;
     answer_write();
-    const Bytes page(static_cast<size_t>(getpagesize()));
-    if (attempt_->read != 0) session_.reply(std::exchange(attempt_->read, 0), 0, page);
+    answer_read(0);
+    answer_read(1);
 }
 
 void TriggerFiles::end_attempt(int error) {
@@ -186,9 +196,10 @@ void TriggerFiles::answer_node(const fuse_in_header& header, View request) {
             attempt_->shared->has_write = true;
             return;
         case FUSE_READ:
-            if (!is_current || reinterpret_cast<const fuse_read_in*>(arguments)->offset > 0) break;
-            attempt_->read = header.unique;
-            return answer_write();
+            if (!is_current) break;
+            return on_read(header.unique,
+                           reinterpret_cast<const fuse_read_in*>(arguments)->offset /
+                               static_cast<uint64_t>(getpagesize()));
         case FUSE_SETATTR: return on_write_back(header);
         case FUSE_GETATTR: return answer_attributes(header.unique, header.nodeid);
         case FUSE_GETXATTR: error = ENODATA; break;
@@ -200,9 +211,22 @@ void TriggerFiles::answer_node(const fuse_in_header& header, View request) {
     session_.reply(header.unique, error);
 }
 
+void TriggerFiles::on_read(uint64_t unique, uint64_t page) {
+    if (page >= kTriggerPages) return void(session_.reply(unique, 0));
+    attempt_->reads[page] = unique;
+    if (page == 1) return answer_write();
+    if (attempt_->write != 0) return answer_read(0);
+    attempt_->shared->has_reread = true;
+}
+
+void TriggerFiles::answer_read(size_t page) {
+    if (const uint64_t unique = std::exchange(attempt_->reads[page], 0))
+        session_.reply(unique, 0, Bytes(static_cast<size_t>(getpagesize())));
+}
+
 void TriggerFiles::answer_write() {
     if (attempt_->write == 0) return;
-    const fuse_write_out written = {2 * static_cast<uint32_t>(getpagesize()), 0};
+    const fuse_write_out written = {(kTriggerPages + 1) * static_cast<uint32_t>(getpagesize()), 0};
     session_.reply(std::exchange(attempt_->write, 0), 0, bytes_of(written));
 }
 

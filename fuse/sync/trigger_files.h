@@ -4,6 +4,7 @@
 // single-thread: the loop, but for the destructor.
 #pragma once
 
+#include <array>
 #include <deque>
 #include <map>
 #include <memory>
@@ -43,18 +44,22 @@ private:
     struct Attempt {
         std::shared_ptr<Arming> shared;
         int number = 0;
-        bool holds = true;             // the next two
-        uint64_t write = 0, read = 0;  // requests
+        bool holds = true;   // the next two
+        uint64_t write = 0;  // requests
+        std::array<uint64_t, kTriggerPages> reads = {};
         bool has_fired = false;
         bool is_synchronous = false;  // the write has cleaned the inode again
     };
 
     void try_arming(int number);
+    void run_step(int (TriggerCalls::*step)(Arming&), std::function<void(int error)> next);
     void release_requests();
     void end_attempt(int error);
     bool is_being_armed(uint64_t node) const { return attempt_ && attempt_->shared->node == node; }
     void answer_node(const fuse_in_header& header, View request);
     void on_write_back(const fuse_in_header& header);
+    void on_read(uint64_t unique, uint64_t page);
+    void answer_read(size_t page);
     void answer_write();
     void answer_attributes(uint64_t unique, uint64_t node);
     void run(Thread::Job job, Thread::Done done = {});
