@@ -377,6 +377,7 @@ void Names::read_page(const Caller& caller,
         fill_page(*dir->listing, plus, max_bytes, &filled);
         if (filled.entries.empty()) dir->listing->end_cookie = 0;
         for (DirEntry& entry : filled.entries) {
+            if (entry.cookie <= kDotCookies) continue;
             std::optional<Attr>& attr = entry.attr;
             if (!fresh) attr = plus ? attributes_.known(caller, entry.ino) : std::nullopt;
             if (attr) attr = attributes_.lent(caller, *attr, dir->ino, entry.name);
