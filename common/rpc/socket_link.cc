@@ -68,9 +68,9 @@ void SocketLink::go_on_with_handshake() {
 
 void SocketLink::opened() {
     state_ = State::open;
-    sends_bursts_ =
-        links_chunkd_to(Role::chunkd, conversation_) || links_chunkd_to(Role::metad, conversation_);
-    may_batch_ = links_chunkd_to(Role::client, conversation_);
+    if (links_chunkd_to(Role::chunkd, conversation_) || links_chunkd_to(Role::metad, conversation_))
+        grouping_ = Grouping::bursts;
+    if (links_chunkd_to(Role::client, conversation_)) grouping_ = Grouping::batches;
     hub_->loop.cancel(deadline_);
     hub_->doorway.leave(handshake_.number);
     if (handshake_.dialler) hub_->refusals.erase(handshake_.peer_address);
@@ -84,7 +84,7 @@ void SocketLink::opened() {
 
 // --- receiving
 
-// One read per task, so that every connection gets its turn.
+// Outside a batch, one read per task, so that every connection gets its turn.
 // A short read ends an event of the loop: new bytes cause another one, and a hang-up causes two.
 // Other reads go on until they find nothing, because they may stand for events that were skipped.
 void SocketLink::readable(bool is_event) {
@@ -159,7 +159,7 @@ void SocketLink::deliver(Reception got, bool reads_on) {
         // Held for the call, so that a callback may replace the events or drop the link.
         auto events = events_;
         if (state_ != State::open || !events || !events->on_frame) break;
-        if (may_batch_) hub_->batches.count(frame.kind);
+        if (may_batch()) hub_->batches.count(frame.kind);
         events->on_frame(std::move(frame));
     }
     if (has_ended()) return;
@@ -252,7 +252,7 @@ uint64_t SocketLink::taken() const {
 bool SocketLink::send(Frame frame) {
     LFS_ASSERT(frame.body.size() <= kMaxBodyBytes && frame.payload.size() <= kMaxPayloadBytes);
     if (state_ != State::open || waiting() > kMaxQueuedBytesPerLink) return false;
-    if (may_batch_) hub_->batches.count(frame.kind);
+    if (may_batch()) hub_->batches.count(frame.kind);
     if (worker_sends_) {
         backlog_ += kFrameHeaderBytes + frame.body.size() + frame.payload.size();
         queued_.push_back(std::move(frame));
@@ -271,7 +271,7 @@ bool SocketLink::send(Frame frame) {
 }
 
 bool SocketLink::joins_burst() {
-    if (!sends_bursts_ || ++frames_since_reception_ <= kFramesBeforeBurst ||
+    if (grouping_ != Grouping::bursts || ++frames_since_reception_ <= kFramesBeforeBurst ||
         waiting() >= kBurstBytesMax)
         return false;
     if (!std::exchange(has_burst_, true)) hub_->loop.post(guarded([this] { send_burst(); }));
@@ -282,8 +282,9 @@ void SocketLink::send_burst() {
     if (std::exchange(has_burst_, false) && state_ == State::open) speak();
 }
 
+// Frames that wait behind a worker's send are dropped, as are those for a full socket.
 void SocketLink::send_before_closing() {
-    may_batch_ = false;
+    grouping_ = Grouping::none;
     send_burst();
 }
 

@@ -84,6 +84,7 @@ protected:
 
 private:
     enum class State { hello, open, closing, closed };
+    enum class Grouping { none, bursts, batches };  // of small frames
 
     void set_deadline(Nanos deadline);
     void go_on_with_handshake();
@@ -93,7 +94,8 @@ private:
     void receive_on_worker(Reception begun);
     void receive_in_batch();
     TransferBatches::Transfer lend_receiving();
-    bool is_batched() const { return may_batch_ && hub_->batches.is_busy(); }
+    bool is_batched() const { return may_batch() && hub_->batches.is_busy(); }
+    bool may_batch() const { return grouping_ == Grouping::batches; }
     void speak();
     bool joins_burst();
     void send_burst();
@@ -117,9 +119,8 @@ private:
     uint64_t backlog_ = 0;       // meanwhile: with those
     int bulk_credit_ = 0;        // small reads until no more bulk data is expected
     uint64_t frames_since_reception_ = 0;
-    bool sends_bursts_ = false;
+    Grouping grouping_ = Grouping::none;
     bool has_burst_ = false;  // frames wait for send_burst() or for a batch
-    bool may_batch_ = false;
     bool awaits_batch_to_receive_ = false;
     bool has_skipped_event_ = false;  // while a worker receives
     bool paused_ = false;

@@ -8,6 +8,7 @@ namespace lumeofs {
 
 void TransferBatches::count(FrameKind kind) {
     if (is_busy()) ++series_frames_;
+    if (pause_frames_ > 0) --pause_frames_;
     if (kind == FrameKind::request) ++calls_;
     if (kind == FrameKind::reply && calls_ > 0) --calls_;
 }
@@ -47,7 +48,7 @@ void TransferBatches::start_job() {
 void TransferBatches::job_ended() {
     --running_jobs_;
     if (++series_jobs_ == kJobsPerSeries) {
-        if (series_frames_ < kFramesPerJobMin * kJobsPerSeries) calls_ = 0;
+        if (series_frames_ < kFramesPerJobMin * kJobsPerSeries) pause_frames_ = kFramesPerPause;
         series_jobs_ = series_frames_ = 0;
     }
     start_job();

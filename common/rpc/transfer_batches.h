@@ -2,8 +2,8 @@
 // TransferBatches: moves the small transfers of a busy program to workers (Loop::offload).
 //
 // A hand-off costs about as much as one small transfer with its encryption. So the transfers of all
-// connections share jobs, and only while many calls are in flight. What comes while a job runs
-// waits for the next one: batches grow with the load.
+// connections share jobs, and only while many calls are in flight. Transfers that come while a job
+// runs wait for the next one: batches grow with the load.
 // single-thread: the loop.
 #pragma once
 
@@ -22,9 +22,10 @@ public:
     static constexpr uint64_t kCallsOnLoopMax = 8;
     // So many transfers do not wait for a running job: they start another.
     static constexpr size_t kTransfersPerExtraJob = 8;
-    // Batching ends after a series of jobs that carried too few frames to be worth their hand-offs.
+    // Batching pauses after a series of jobs with too few frames to be worth their hand-offs.
     static constexpr uint64_t kJobsPerSeries = 32;
     static constexpr uint64_t kFramesPerJobMin = 3;
+    static constexpr uint64_t kFramesPerPause = 8192;
 
     struct Transfer {
         Task work;  // on a worker
@@ -37,7 +38,7 @@ public:
 
     // For each frame that is sent or received.
     void count(FrameKind kind);
-    bool is_busy() const { return calls_ > kCallsOnLoopMax; }
+    bool is_busy() const { return calls_ > kCallsOnLoopMax && pause_frames_ == 0; }
     // Calls nothing from inside.
     void add(Preparation prepare);
 
@@ -53,6 +54,7 @@ private:
     uint64_t calls_ = 0;  // an estimate: some requests get no reply
     uint64_t series_jobs_ = 0;
     uint64_t series_frames_ = 0;
+    uint64_t pause_frames_ = 0;  // still to come
     Lifetime lifetime_;
 };
 

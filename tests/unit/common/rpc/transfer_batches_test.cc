@@ -71,7 +71,7 @@ TEST_CASE_FIXTURE(BatchFixture, "many transfers do not wait for a running job") 
     CHECK(steps.starts_with("a" + std::string(later, 'b')));
 }
 
-TEST_CASE_FIXTURE(BatchFixture, "unanswered requests do not keep a single caller in batches") {
+TEST_CASE_FIXTURE(BatchFixture, "batches that carry too little pause, and are tried again") {
     uint64_t calls_per_job = 1;
     SUBCASE("one call at a time") {}
     SUBCASE("many") { calls_per_job = TransferBatches::kFramesPerJobMin; }
@@ -83,4 +83,8 @@ TEST_CASE_FIXTURE(BatchFixture, "unanswered requests do not keep a single caller
         loop.run_ready();
     }
     CHECK(batches.is_busy() == (calls_per_job > 1));
+    count(FrameKind::push, TransferBatches::kFramesPerPause - 1);
+    CHECK(batches.is_busy() == (calls_per_job > 1));
+    count(FrameKind::push, 1);
+    CHECK(batches.is_busy());
 }
