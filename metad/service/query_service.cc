@@ -9,7 +9,6 @@
 #include "common/wire/bounds.h"
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
-#include "common/wire/mirror.h"
 #include "common/wire/views.h"
 #include "metad/chunks/state/cluster_space.h"
 #include "metad/leader/addresses.h"

@@ -33,4 +33,13 @@ Result<Nanos> lock_time_in(const Leader& leader, const ApiRequest& request, Nano
 // The error of a reply, about `what`.
 ApiAnswer refusal(const wire::MetaReplyT& reply, const std::string& what);
 
+// A list of all, or of the one path that is given. Its paths may take so many rows.
+inline constexpr uint32_t kRowsForPaths = 20'000;
+inline void for_all_or_one(Office& at,
+                           const ApiRequest& request,
+                           const ApiDone& done,
+                           const Found& then) {
+    request.arguments["path"].is_null() ? then({}, "") : with_path(at, request, done, then);
+}
+
 }  // namespace lumeofs::metad
