@@ -67,7 +67,7 @@ def interfaces(client: Client, names: list[Path]) -> dict[str, tuple[Copy, Copy]
                 f"Content-Length: {size}\r\n\r\n").encode()
 
     def s3(method: str, path: str, size: int) -> bytes:
-        return client.sign(method, "bench/" + path, size)
+        return bytes(client.sign(method, "bench/" + path, size))
 
     library = "./copy_tree $LUMEOFS_METADS"
     return {"mount": commands("cp -r {0} mnt{1} && lumeofs sync mnt", "cp -r mnt{1} {0}"),

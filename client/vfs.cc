@@ -16,12 +16,8 @@ namespace lumeofs::client {
 namespace {
 
 Status check_name(const std::string& name) {
-    if (name.empty() || name.find('/') != std::string::npos ||
-        name.find('\0') != std::string::npos) {
-        return Status(Errc::inval);
-    }
-    if (name.size() > kMaxNameBytes) return Status(Errc::nametoolong);
-    return ok_status();
+    if (name.empty() || name.contains('/') || name.contains('\0')) return Status(Errc::inval);
+    return Status(name.size() > kMaxNameBytes ? Errc::nametoolong : Errc::ok);
 }
 
 // Answers what cannot be a name.
@@ -78,10 +74,9 @@ void sync_file(
 void open_checked(
     Mount& mount, const Caller& caller, InodeId ino, uint32_t flags, Done<Opened> done) {
     const bool may_prefetch = (flags & (OpenMode::kAccess | OpenMode::kDirect)) == 0;
-    if (ViewNumbers::is_view(ino)) {
-        if (may_prefetch) mount.prefetch.opened(caller, ino);  // its batch can serve this open too
-        return mount.view_files.open(caller, ino, flags, done);
-    }
+    const bool is_view = ViewNumbers::is_view(ino);
+    if (is_view && may_prefetch) mount.prefetch.opened(caller, ino);  // it can serve this open too
+    if (is_view) return mount.view_files.open(caller, ino, flags, done);
     auto open = [=, &mount, done = std::move(done)]() mutable {
         mount.files.open(caller, ino, flags, std::move(done));
     };

@@ -11,10 +11,10 @@ namespace {
 std::unique_ptr<wire::JournalAttrsT> saved_attrs(const SetAttrs& attrs) {
     if (attrs == SetAttrs{}) return nullptr;
     auto saved = std::make_unique<wire::JournalAttrsT>();
-    if (attrs.mode) saved->mode = *attrs.mode;
-    if (attrs.uid) saved->uid = *attrs.uid;
-    if (attrs.gid) saved->gid = *attrs.gid;
-    if (attrs.flags) saved->flags = *attrs.flags;
+    saved->mode = attrs.mode;
+    saved->uid = attrs.uid;
+    saved->gid = attrs.gid;
+    saved->flags = attrs.flags;
     if (attrs.atime) saved->atime = attrs.atime->bits();
     if (attrs.mtime) saved->mtime = attrs.mtime->bits();
     return saved;
@@ -23,10 +23,10 @@ std::unique_ptr<wire::JournalAttrsT> saved_attrs(const SetAttrs& attrs) {
 SetAttrs restored_attrs(const wire::JournalAttrsT* saved) {
     SetAttrs attrs;
     if (!saved) return attrs;
-    if (saved->mode) attrs.mode = *saved->mode;
-    if (saved->uid) attrs.uid = *saved->uid;
-    if (saved->gid) attrs.gid = *saved->gid;
-    if (saved->flags) attrs.flags = *saved->flags;
+    attrs.mode = saved->mode;
+    attrs.uid = saved->uid;
+    attrs.gid = saved->gid;
+    attrs.flags = saved->flags;
     if (saved->atime) attrs.atime = FileTime(*saved->atime);
     if (saved->mtime) attrs.mtime = FileTime(*saved->mtime);
     return attrs;

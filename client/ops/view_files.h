@@ -18,7 +18,7 @@
 
 namespace lumeofs::client {
 
-// What an open needs.
+// The attributes and the layout that an open needs.
 struct ViewFile {
     wire::AttrT attr;
     Bytes data;     // if it is inline

@@ -38,8 +38,8 @@ struct DataSet : SnapshotCluster {
 };
 
 std::vector<uint64_t> samples_by_step(uint64_t step) {
-    std::vector<uint64_t> order;
-    for (uint64_t i = 0; i < kSamples; ++i) order.push_back(i * step % kSamples);
+    std::vector<uint64_t> order(kSamples);
+    for (uint64_t i = 0; i < kSamples; ++i) order[i] = i * step % kSamples;
     return order;
 }
 
