@@ -24,7 +24,7 @@ struct Reception {
 bool receive_once(NngDescriptor& socket, Speaker& speaker, size_t most, Reception* into);
 // Until a frame is complete or the socket is empty. Precomputes the checksums of large payloads.
 void receive_bulk(NngDescriptor& socket, Speaker& speaker, Reception* into);
-// The same, but goes on after a frame, until it has at least `most` bytes. False: more may be there.
+// The same, but goes on after a frame, until it has `most` bytes. False: more may be there.
 bool receive_all(NngDescriptor& socket, Speaker& speaker, size_t most, Reception* into);
 
 struct Transmission {
