@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """One loss at a time: whom it stops, who is told, and what ends that."""
+import json
 import os
 import re
 import signal
@@ -89,6 +90,8 @@ def fence(cause):
     # The mark binds all users and hosts.
     status_names("FILES_INCOMPLETE", "/job/new")
     ben.sh(here, "mv new data", FENCED, 1)
+    # An eviction lists the file before the mount has come back to mark it.
+    until(lambda: json.loads(sh("lumeofs file info /job/new --json"))["lost_data"])
     for command in "mv new data", "ln new linked":
         sh(f"cd mnt/job; {command}", FENCED, 1)
 
