@@ -41,6 +41,10 @@ Reply get_layout(Tables& t,
         if (!chunk) return reply_error(Errc::io);
         reply.grants.push_back(std::make_unique<wire::ChunkGrantT>(
             make_grant(t, row, map, *chunk, session, writable, is_grower)));
+        // The new writer may read up to its own writes before its Allocate has cut the tail [7].
+        uint64_t& valid_to = reply.grants.back()->valid_to;
+        if (writable && grower && !is_grower)
+            valid_to = std::min(valid_to, bytes_below(row.size, map.index));
     }
     reply.next_index = next;
     return reply;

@@ -226,6 +226,23 @@ TEST_CASE("tail: growth that was never committed is cut before another session's
     CHECK_ERRC(fs.commit(fs.f, 3 * kChunkSize), conflict);
 }
 
+TEST_CASE("tail: another session's grants hide it until it is cut [7]") {
+    TwoSessions fs;
+    fs.allocate(fs.f, 0, 2);
+    const auto visible = [&](uint64_t session) {
+        std::vector<uint64_t> ends;
+        for (const auto& grant :
+             fs.sm->layout(InodeId{fs.f}, 0, 2, SessionId{session}, true).grants)
+            ends.push_back(grant->valid_to);
+        return ends;
+    };
+    CHECK(visible(fs.one) == std::vector{kChunkSize, kChunkSize});
+    CHECK(visible(fs.two) == std::vector<uint64_t>{100, 0});
+    fs.be(fs.two);
+    REQUIRE(fs.allocate(fs.f, 0, 1).errc == 0);
+    CHECK(visible(fs.two) == std::vector{kChunkSize});
+}
+
 TEST_CASE("tail: a plain truncate upwards cuts it too [7]") {
     TwoSessions fs;
     fs.allocate(fs.f, 0, 6);
