@@ -2,6 +2,7 @@
 // Two real state machines and the real next_move(), with random changes, transfers that break off,
 // planned changes, forced promotions and rejoins. A chunk stands for its bytes by a label.
 // A site that follows must show exactly one cut of the other (M1), and all invariants must hold.
+#include "common/base/planted_bug.h"
 #include "metad/namespace/records/cluster.h"
 #include "metad/namespace/records/write_fence.h"
 #include "mirror/next_move.h"

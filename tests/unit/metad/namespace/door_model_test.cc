@@ -5,6 +5,7 @@
 // (I17, I18, I20).
 #include <map>
 
+#include "common/base/planted_bug.h"
 #include "common/base/prng.h"
 #include "tests/unit/metad/namespace/trees.h"
 #include "tests/unit/tier.h"

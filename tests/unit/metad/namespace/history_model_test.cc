@@ -2,6 +2,7 @@
 // Random trees on the real state machine: renames across borders, links, cuts with late clean-ups,
 // the trash, snapshots anywhere, removed in any order and in pieces. Each snapshot must show what
 // the live tree showed when it was taken (I18), and the invariants must hold (I19, I20, I22, I23).
+#include "common/base/planted_bug.h"
 #include "tests/unit/metad/namespace/random_trees.h"
 #include "tests/unit/tier.h"
 
