@@ -31,7 +31,7 @@ done
 cat >Makefile <<'END'
 units := $(sort $(filter-out main,$(patsubst src/%.cc,%,$(wildcard src/*.cc))))
 program: obj/main.o obj/libunits.a
-	g++ -o $@ $^
+	g++ -static-libstdc++ -o $@ $^
 obj/libunits.a: $(units:%=obj/%.o)
 	rm -f $@ && ar rcs $@ $^
 obj/%.o: src/%.cc | obj

@@ -127,7 +127,7 @@ def run_steps(parser, prepare, functions):
             print("skipped: this test needs root or sudo")
             return 77
         kept = [f"{name}={value}" for name, value in os.environ.items()
-                if re.match("BUILD$|LUMEO_|TMPDIR$", name)]
+                if re.match("BUILD$|LUMEO_|PATH$|TMPDIR$", name)]
         return subprocess.call(["sudo", "-n", "env", *kept, *sys.argv])
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     script, temporary = os.path.abspath(sys.argv[0]), os.environ.get("TMPDIR", "/var/tmp")
