@@ -158,9 +158,9 @@ std::string no_leader(const MountOptions& options, const std::string& how_long) 
     const std::string why = why_unreachable(options.client.metads);
     return fmt::format("no metadata leader responded {} ({})",
                        how_long,
-                       why.empty()
-                           ? "the hosts respond, but are not metadata servers or have no leader yet"
-                           : why);
+                       why.empty() ? "the hosts respond, but are not metadata servers, have no "
+                                     "leader yet, or wait for another client"
+                                   : why);
 }
 
 // For whoever looks at the terminal of mount(8) or at the log: what is being waited for.

@@ -260,20 +260,20 @@ Bytes figures_of(Session& session) {
         status.waiting, [](const client::OpStatus& op) { return !op.waits_for.empty(); });
     const std::string text =
         stats_json(vfs.requests())
-            .merge(
-                {{"dirty_bytes", status.dirty_bytes},
-                 {"disk_cache", disk_cache_json(session)},
-                 {"changes_logged", status.changes_logged},
-                 {"changes_lost", status.changes_lost},
-                 {"fences", fences_json(status.fences, 0)},
-                 {"recovery_pending", status.recovery_pending},
-                 {"recalls_waited_out", status.recalls_waited_out},
-                 {"lease_valid", status.lease_valid},
-                 {"refusal", Json::unless_empty(status.refusal)},
-                 {"ignores_syncfs", obstacle.is_ok() ? Json() : Json(std::string(obstacle.text()))},
-                 {"waiting", status.waiting.size()},
-                 {"waits_for",
-                  explained == status.waiting.end() ? Json() : Json(explained->waits_for)}})
+            .merge({{"dirty_bytes", status.dirty_bytes},
+                    {"disk_cache", disk_cache_json(session)},
+                    {"changes_logged", status.changes_logged},
+                    {"changes_lost", status.changes_lost},
+                    {"fences", fences_json(status.fences, 0)},
+                    {"recovery_pending", status.recovery_pending},
+                    {"recalls_waited_out", status.recalls_waited_out},
+                    {"lease_valid", status.lease_valid},
+                    {"refusal", Json::unless_empty(status.refusal)},
+                    {"ignores_syncfs",
+                     obstacle.text().empty() ? Json() : Json(std::string(obstacle.text()))},
+                    {"waiting", status.waiting.size()},
+                    {"waits_for",
+                     explained == status.waiting.end() ? Json() : Json(explained->waits_for)}})
             .compact();
     return {text.begin(), text.end()};
 }

@@ -26,7 +26,8 @@ fuse_attr trigger_attributes(uint64_t node) {
 }
 
 Status arming_failure(const Arming& arming, int error) {
-    if (error == EROFS) return {Errc::canceled, "it is read-only"};
+    // No cause is shown: nothing needs a sync, and the first change after a remount tries again.
+    if (error == EROFS) return Status(Errc::canceled);
     if (error == EAGAIN || error == ECANCELED) return {Errc::opnotsupp, arming.step};
     return {Errc::opnotsupp, fmt::format("{} ({})", arming.step, std::strerror(error))};
 }
