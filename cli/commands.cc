@@ -157,7 +157,10 @@ constexpr Command kCommands[] = {
      "VOLUME --to=LIST --wait",
      move_volume},
     {"volume leave", "Move all volumes off a metadata server", "NODE --wait", leave_volumes},
-    {"volume join", "Allow a metadata server to host volumes", "NODE", join_volumes},
+    {"volume join",
+     "Let a metadata server take its share of the volumes",
+     "NODE --plan --wait",
+     join_volumes},
 
     {"upgrade", "Restart upgraded servers one at a time", "--all --anyway", upgrade},
     {"upgrade status", "Show each server's release and the cluster format", "", show_upgrade},

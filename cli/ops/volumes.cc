@@ -101,6 +101,41 @@ std::vector<std::string> wanted_metads(const Json& volume) {
 
 std::string volume_text(const Json& volume) { return volumes_text({volume}); }
 
+// Until the answer to `listing` names no volume.
+int await_moves(Call& call, const ApiRequest& listing) {
+    // A volume looks settled until its move starts, which needs its turn and a host that responds.
+    // So each round waits for the volumes that the previous one listed.
+    constexpr int kRoundsWithoutProgress = 30;
+    std::vector<Json> listed;
+    for (int stalled = 0;;) {
+        const ApiAnswer left = ask_while_waiting(call, listing);
+        if (!left.is_ok()) return call.tell(left, message_text);
+        const std::vector<Json> before = std::exchange(listed, left.json["volumes"].items());
+        for (const Json& name : before) {
+            const ApiRequest look{"GET", "/volumes/" + name.text()};
+            const ApiAnswer moved = await_volume(call, ask_while_waiting(call, look));
+            const bool was_deleted = moved.status == 404;
+            if (!moved.is_ok() && !was_deleted) return call.complain(moved);
+        }
+        stalled = listed.size() == before.size() ? stalled + 1 : 0;
+        if (listed.empty()) return call.tell(left, message_text);
+        if (stalled == kRoundsWithoutProgress) {
+            return call.complain(
+                api_error(503,
+                          "unavailable",
+                          "some volumes are still waiting to move: " + left.json["message"].text(),
+                          "lumeofs volume query"));
+        }
+        if (stalled > 0) look_again_later(kSecond);
+    }
+}
+
+std::string moves_text(const Json& plan) {
+    const std::vector<Json> moves = plan["moves"].items();
+    return (moves.empty() ? "" : table_text(moves, "VOLUME=volume FROM=from TO=to")) +
+           message_text(plan);
+}
+
 }  // namespace
 
 int list_volumes(Call& call) {
@@ -151,32 +186,15 @@ int move_volume(Call& call) {
 int leave_volumes(Call& call) {
     const ApiRequest leave = call.request("DELETE /volume-hosts/*");
     if (!call["wait"].flag()) return call.tell(call.ask(leave), message_text);
-    // A volume looks settled until its move starts, which needs its turn and a host that responds.
-    // So each round waits for the volumes that the previous one listed.
-    constexpr int kRoundsWithoutProgress = 30;
-    std::vector<Json> listed;
-    for (int stalled = 0;;) {
-        const ApiAnswer left = ask_while_waiting(call, leave);
-        if (!left.is_ok()) return call.tell(left, message_text);
-        const std::vector<Json> before = std::exchange(listed, left.json["volumes"].items());
-        for (const Json& name : before) {
-            const ApiRequest look{"GET", "/volumes/" + name.text()};
-            const ApiAnswer moved = await_volume(call, ask_while_waiting(call, look));
-            const bool was_deleted = moved.status == 404;
-            if (!moved.is_ok() && !was_deleted) return call.complain(moved);
-        }
-        stalled = listed.size() == before.size() ? stalled + 1 : 0;
-        if (listed.empty()) return call.tell(left, message_text);
-        if (stalled == kRoundsWithoutProgress) {
-            return call.complain(api_error(503,
-                                           "unavailable",
-                                           "some volumes are still waiting to move",
-                                           "lumeofs volume query"));
-        }
-        if (stalled > 0) look_again_later(kSecond);
-    }
+    return await_moves(call, leave);
 }
 
-int join_volumes(Call& call) { return call.tell("PUT /volume-hosts/*", message_text); }
+int join_volumes(Call& call) {
+    const ApiRequest plan = call.request("GET /volume-hosts/*");
+    const ApiAnswer begun = call["plan"].flag() ? call.ask(plan) : call.ask("PUT /volume-hosts/*");
+    if (!begun.is_ok() || call["plan"].flag() || !call["wait"].flag())
+        return call.tell(begun, moves_text);
+    return await_moves(call, plan);
+}
 
 }  // namespace lumeofs::cli

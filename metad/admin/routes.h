@@ -92,7 +92,7 @@ Json dormant_key_holders(Office& at);
 AskLeader list_exports, set_export, remove_export, reset_exports;
 // volumes.cc: the map
 AskLeader list_volumes, show_volume, list_map_changes, create_volume, rename_volume, delete_volume,
-    move_volume, set_hosting;
+    move_volume, plan_joining, begin_hosting, end_hosting;
 // volume_ways.cc: from group 0 to a volume's replicas
 AskHere tell_of_volumes, take_for_volume, ask_own_replica;
 AskLeader ask_named_volume, find_directory;
@@ -179,8 +179,9 @@ inline constexpr Route kRoutes[] = {
     {"POST /volumes/*/rename to", Right::admin, rename_volume},
     {"POST /volumes/*/move to", Right::admin, move_volume},
     {"GET /volume-changes limit", Right::view, list_map_changes},
-    {"PUT /volume-hosts/*", Right::admin, set_hosting},
-    {"DELETE /volume-hosts/*", Right::admin, set_hosting},
+    {"GET /volume-hosts/*", Right::view, plan_joining},
+    {"PUT /volume-hosts/*", Right::admin, begin_hosting},
+    {"DELETE /volume-hosts/*", Right::admin, end_hosting},
     {"GET /login/volumes", Right::admin, tell_of_volumes},
     {"POST /login/volume group method path arguments caller manager address",
      Right::admin,

@@ -13,6 +13,8 @@ VolumeMap VolumeMap::of(const Records& records, uint64_t version) {
         map.version = one.version;
         if (change.group == 0) {
             map.hosts[NodeId{change.metad}] = change.hosts;
+            map.joining.erase(NodeId{change.metad});
+            for (uint64_t node : change.wanted) map.joining.insert(NodeId{node});
             continue;
         }
         Volume& volume = map.volumes[change.group];

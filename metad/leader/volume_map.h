@@ -41,6 +41,7 @@ struct VolumeMap {
     uint64_t version = 0;
     std::map<uint32_t, Volume> volumes;
     std::map<NodeId, bool> hosts;  // of which somebody has said whether they are
+    std::set<NodeId> joining;      // hosts for which the load is being evened out
 };
 
 // Group 0 as this metad has it. It may lag.

@@ -2,11 +2,49 @@
 #include "metad/placement/hosts.h"
 
 #include <algorithm>
+#include <optional>
+#include <ranges>
 #include <tuple>
 
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::metad {
+namespace {
+
+using WantedByGroup = std::map<uint32_t, std::vector<NodeId>>;
+
+// If there is a choice, the lead moves along only where that evens out the leaders too.
+std::optional<uint32_t> volume_to_move(const Host& from, const Host& to, const WantedByGroup& all) {
+    std::optional<uint32_t> found;
+    for (const auto& [group, wanted] : all) {
+        if (!std::ranges::contains(wanted, from.node) || std::ranges::contains(wanted, to.node))
+            continue;
+        if ((wanted[0] == from.node) == (from.leads > to.leads + 1)) return group;
+        if (!found) found = group;
+    }
+    return found;
+}
+
+// From the most loaded host to the least loaded.
+std::optional<ReplicaMove> make_move(std::vector<Host>& hosts, WantedByGroup& movable) {
+    std::ranges::sort(
+        hosts, {}, [](const Host& one) { return std::tuple(one.has, one.leads, one.node); });
+    for (Host& to : hosts) {
+        for (Host& from : std::views::reverse(hosts)) {
+            if (to.is_full || from.has <= to.has + 1) break;
+            const std::optional<uint32_t> group = volume_to_move(from, to, movable);
+            if (!group) continue;
+            std::vector<NodeId>& wanted = movable[*group];
+            if (wanted[0] == from.node) --from.leads, ++to.leads;
+            --from.has, ++to.has;
+            std::ranges::replace(wanted, from.node, to.node);
+            return ReplicaMove{*group, from.node, to.node};
+        }
+    }
+    return std::nullopt;
+}
+
+}  // namespace
 
 std::vector<SeatStep> next_steps(const std::vector<NodeId>& wanted,
                                  const std::vector<Seat>& seats,
@@ -50,6 +88,13 @@ std::vector<NodeId> choose_hosts(std::vector<Host> hosts, const std::vector<Node
         std::iter_swap(chosen.begin(), std::ranges::min_element(chosen, {}, leads));
     }
     return chosen;
+}
+
+std::vector<ReplicaMove> plan_even_load(std::vector<Host> hosts, WantedByGroup movable) {
+    std::vector<ReplicaMove> moves;
+    while (const std::optional<ReplicaMove> move = make_move(hosts, movable))
+        moves.push_back(*move);
+    return moves;
 }
 
 }  // namespace lumeofs::metad

@@ -5,6 +5,7 @@
 // leads now. No voter goes before all who are wanted vote and are up to date.
 #pragma once
 
+#include <map>
 #include <vector>
 
 #include "common/base/ids.h"
@@ -41,5 +42,17 @@ struct Host {  // a metad that may have volumes
 
 // Those of `now` that are hosts still, and the least loaded that answer in the place of the others.
 std::vector<NodeId> choose_hosts(std::vector<Host> hosts, const std::vector<NodeId>& now);
+
+struct ReplicaMove {
+    uint32_t group = 0;
+    NodeId from, to;
+    bool operator==(const ReplicaMove&) const = default;
+};
+
+// The fewest moves after which no host has two volumes more than another that has room.
+// `movable`: the wanted metads of volumes, by group. `to` takes the place of `from` there, and so
+// may come to lead. After the first move, the plan is the rest of this one.
+std::vector<ReplicaMove> plan_even_load(std::vector<Host> hosts,
+                                        std::map<uint32_t, std::vector<NodeId>> movable);
 
 }  // namespace lumeofs::metad

@@ -182,6 +182,18 @@ void change_volume(Office& at,
     });
 }
 
+// Errc::exist: it is so already.
+void change_host(Office& at,
+                 const ApiRequest& request,
+                 const Json& answer,
+                 const ApiDone& done,
+                 const VolumeDesk::Change& make) {
+    at.jobs.volumes.change(request.caller, make, [=, &at](const Result<wire::MapChangeT>& made) {
+        if (!made && made.code() != Errc::exist) return done(refusal_of_change(made.status()));
+        at.jobs.volumes.survey([=] { done({200, answer}); });
+    });
+}
+
 std::optional<ApiAnswer> refusal_to_delete(const Office& at,
                                            const VolumeFacts& one,
                                            const Json& given) {
@@ -248,6 +260,33 @@ std::optional<ApiAnswer> refusal_to_delete(const Office& at,
                     count_text(files, "file"),
                     size_text(one.share["bytes"].number()),
                     files));
+}
+
+// `volumes`: those that are moving, or are to move.
+Json join_plan(Office& at, NodeId metad) {
+    VolumeMap map = at.leader.cluster->map();
+    map.hosts[metad] = true;
+    std::vector<Json> moves;
+    std::set<std::string> names;
+    for (const ReplicaMove& move : at.jobs.volumes.plan(map)) {
+        const std::string& name = map.find(move.group)->name;
+        names.insert(name);
+        moves.push_back(
+            {{"volume", name}, {"from", metad_name(move.from)}, {"to", metad_name(move.to)}});
+    }
+    for (const Volume& volume : map.living()) {
+        if (!volume.settled) names.insert(volume.name);
+    }
+    std::string message = moves.empty() ? "no volume needs to move"
+                                        : "an even load takes " + count_text(moves.size(), "move");
+    for (const Host& host : at.jobs.volumes.hosts(map)) {
+        if (host.is_full) message += "; the disk of " + metad_name(host.node) + " is full";
+        if (!host.answers && !moves.empty())
+            message += "; waiting for " + metad_name(host.node) + " to respond";
+    }
+    return {{"message", message},
+            {"volumes", std::vector<Json>(names.begin(), names.end())},
+            {"moves", moves}};
 }
 
 }  // namespace
@@ -359,22 +398,43 @@ void delete_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
     });
 }
 
-// The desk moves the volumes by itself.
-void set_hosting(Office& at, const ApiRequest& request, const ApiDone& done) {
+void plan_joining(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const NodeId id, metad_called(at.leader, request.subject));
-    const bool joins = request.method == "PUT";
-    const std::string what = metad_name(id) + (joins ? " hosts volumes" : " hosts no volumes");
+    done({200, join_plan(at, id)});
+}
+
+// The desk moves the volumes by itself, here and below.
+void begin_hosting(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const NodeId id, metad_called(at.leader, request.subject));
+    const std::string what = metad_name(id) + " hosts volumes";
+    Json plan = join_plan(at, id);
+    plan.set("message", what + "; " + plan["message"].text());
+    const auto make = [=, &at](VolumeMap map) -> Result<wire::MapChangeT> {
+        const bool was_host = std::ranges::contains(at.jobs.volumes.hosts(map), id, &Host::node);
+        map.hosts[id] = true;
+        const bool is_even = at.jobs.volumes.plan(map).empty();
+        if (was_host && (is_even || map.joining.contains(id))) return Status(Errc::exist);
+        wire::MapChangeT change = change_of_host(id, true, what);
+        if (!is_even) change.wanted = {id.value};
+        return change;
+    };
+    change_host(at, request, plan, done, make);
+}
+
+void end_hosting(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const NodeId id, metad_called(at.leader, request.subject));
+    const std::string what = metad_name(id) + " hosts no volumes";
     std::vector<Json> names;
     for (const VolumeFacts& one : at.jobs.volumes.facts()) {
         const bool is_member = std::ranges::count(one.seats(), id, &Seat::node) != 0;
-        if ((one.volume.wants(id) || is_member) && !joins) names.emplace_back(one.volume.name);
+        if (one.volume.wants(id) || is_member) names.emplace_back(one.volume.name);
     }
     const auto make = [=, &at](const VolumeMap& map) -> Result<wire::MapChangeT> {
         const std::vector<Host> hosts = at.jobs.volumes.hosts(map);
-        if ((std::ranges::count(hosts, id, &Host::node) != 0) == joins) return Status(Errc::exist);
+        if (!std::ranges::contains(hosts, id, &Host::node)) return Status(Errc::exist);
         const auto is_left = [id](const Host& one) { return one.node != id && one.answers; };
         if (const auto left = std::ranges::count_if(hosts, is_left);
-            !joins && left < static_cast<ptrdiff_t>(kHostsOfVolume)) {
+            left < static_cast<ptrdiff_t>(kHostsOfVolume)) {
             const bool all_answer = left + 1 == std::ssize(hosts);
             return Status(all_answer ? Errc::conflict : Errc::again,
                           fmt::format("{} would be left for volumes, which need {}: start or add "
@@ -382,23 +442,13 @@ void set_hosting(Office& at, const ApiRequest& request, const ApiDone& done) {
                                       count_text(static_cast<uint64_t>(left), "metadata server"),
                                       kHostsOfVolume));
         }
-        wire::MapChangeT change;
-        change.metad = id.value;
-        change.hosts = joins;
-        change.what = what;
-        return change;
+        return change_of_host(id, false, what);
     };
-    at.jobs.volumes.change(request.caller, make, [=, &at](const Result<wire::MapChangeT>& made) {
-        if (!made && made.code() != Errc::exist) return done(refusal_of_change(made.status()));
-        const std::string rest =
-            joins ? ": it is preferred for new volumes; use `lumeofs volume move` for existing ones"
-            : names.empty() ? ""
-                            : fmt::format(" once {} moved: `lumeofs volume` shows it",
-                                          count_text(names.size(), "volume"));
-        at.jobs.volumes.survey([=] {
-            done({200, {{"message", what + rest}, {"volumes", names}}});
-        });
-    });
+    const std::string rest = names.empty()
+                                 ? ""
+                                 : fmt::format(" once {} moved: `lumeofs volume` shows it",
+                                               count_text(names.size(), "volume"));
+    change_host(at, request, {{"message", what + rest}, {"volumes", names}}, done, make);
 }
 
 }  // namespace lumeofs::metad

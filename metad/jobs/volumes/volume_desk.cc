@@ -30,6 +30,14 @@ wire::MapChangeT change_of(const Volume& volume, const std::string& what) {
     return change;
 }
 
+wire::MapChangeT change_of_host(NodeId metad, bool hosts, const std::string& what) {
+    wire::MapChangeT change;
+    change.metad = metad.value;
+    change.hosts = hosts;
+    change.what = what;
+    return change;
+}
+
 std::string metads_of(const ConsensusStatus& cluster) {
     std::vector<NodeId> metads;
     for (const auto& member : cluster.members) metads.push_back(member.node);
@@ -137,6 +145,30 @@ std::vector<Host> VolumeDesk::hosts(const VolumeMap& map) const {
     return all;
 }
 
+std::vector<ReplicaMove> VolumeDesk::plan(const VolumeMap& map) const {
+    std::map<uint32_t, std::vector<NodeId>> movable;
+    for (const Volume& volume : map.living()) {
+        if (volume.state == wire::VolumeState::serving) movable[volume.group] = volume.wanted;
+    }
+    return plan_even_load(hosts(map), std::move(movable));
+}
+
+// These moves are optional, so they wait for each silent host and each volume without a leader.
+std::optional<wire::MapChangeT> VolumeDesk::even_out(const VolumeMap& map) const {
+    if (map.joining.empty() || !std::ranges::all_of(hosts(map), &Host::answers)) return {};
+    const std::vector<ReplicaMove> moves = plan(map);
+    if (moves.empty()) {
+        const NodeId metad = *map.joining.begin();
+        return change_of_host(metad, true, metad_name(metad) + " has its share of the volumes");
+    }
+    Volume volume = *map.find(moves[0].group);
+    const auto heard = heard_.find(volume.group);
+    if (!volume.settled || heard == heard_.end() || !heard->second.leader()) return {};
+    std::ranges::replace(volume.wanted, moves[0].from, moves[0].to);
+    volume.settled = false;
+    return change_of(volume, volume.name + " moves to " + names_of(volume.wanted));
+}
+
 Result<uint32_t> VolumeDesk::next_group(const VolumeMap& map) const {
     uint32_t last = map.volumes.empty() ? 0 : map.volumes.rbegin()->first;
     if (!heard_.empty()) last = std::max(last, heard_.rbegin()->first);
@@ -237,6 +269,9 @@ std::optional<wire::MapChangeT> VolumeDesk::upkeep(const VolumeMap& map) const {
             return change_of(volume, volume.name + " moves to " + names_of(better));
         }
     }
+    if (moving < kMovesAtOnce) {
+        if (auto change = even_out(map)) return change;
+    }
     for (VolumeFacts& one : volumes) {
         Volume& volume = one.volume;
         const std::vector<Seat> seats = one.seats();
@@ -264,8 +299,8 @@ void VolumeDesk::keep_up() {
     const auto is_new = std::make_shared<bool>(false);
     const Change make = [this, is_new](const VolumeMap& map) -> Result<wire::MapChangeT> {
         const auto change = upkeep(map);
-        *is_new =
-            change && change->state == wire::VolumeState::creating && !map.find(change->group);
+        *is_new = change && change->group != 0 && change->state == wire::VolumeState::creating &&
+                  !map.find(change->group);
         return change ? Result(*change) : Status(Errc::noent);
     };
     change(metad_name(leader_.settings.self), make, [this, is_new](const auto& made) {

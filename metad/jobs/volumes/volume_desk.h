@@ -7,6 +7,7 @@
 //   a group has a leader, but no name               it is listed as found-N: the map was restored
 //   a new volume stays without a leader             it is created again under a new group number
 //   a new volume lacks only a silent minority       it serves, and settles when that is back
+//   a metad has joined                              volumes move until the load is even
 // single-thread: the metad loop.
 #pragma once
 
@@ -42,6 +43,7 @@ public:
 
     void change(const std::string& who, Change make, Changed done);
     std::vector<Host> hosts(const VolumeMap& map) const;
+    std::vector<ReplicaMove> plan(const VolumeMap& map) const;  // that evens out the load
     // Also above those that a restored map has forgotten. Requires: a survey.
     Result<uint32_t> next_group(const VolumeMap& map) const;
 
@@ -51,6 +53,7 @@ private:
     std::optional<wire::MapChangeT> upkeep(const VolumeMap& map) const;
     std::optional<wire::MapChangeT> resume_creation(const VolumeMap& map,
                                                     const VolumeFacts& one) const;
+    std::optional<wire::MapChangeT> even_out(const VolumeMap& map) const;
     void note_leaderless();
     void keep_up();
     void change_next();
@@ -75,5 +78,6 @@ Status check_all_heard(const std::string& volume,
                        const std::set<NodeId>& heard);
 std::string metads_of(const ConsensusStatus& cluster);
 wire::MapChangeT change_of(const Volume& volume, const std::string& what);
+wire::MapChangeT change_of_host(NodeId metad, bool hosts, const std::string& what);
 
 }  // namespace lumeofs::metad

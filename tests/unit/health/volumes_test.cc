@@ -124,6 +124,49 @@ TEST_CASE("a metad that leaves lists a volume until its move has finished") {
     CHECK(site.eventually([&] { return listed() == 0; }));
 }
 
+TEST_CASE("a metad that joins takes its share as planned, and later moves stay") {
+    Site site(5, 3);
+    for (size_t number = 0; number < 5; ++number) {
+        const std::string name = fmt::format("v{}", number);
+        const Json volume = {{"name", name}, {"on", "master-1,master-2,master-3"}};
+        REQUIRE(site.order({"POST", "/volumes", volume}).error_text() == "");
+        REQUIRE(site.eventually([&] { return site.get("/volumes/" + name)["settled"].flag(); }));
+    }
+    site.mount("v0")->written("file", pattern(1, 8192));
+    const auto version = [&] { return site.get("/volumes")["version"].number(); };
+    const auto plan = [&] { return site.get("/volume-hosts/master-4"); };
+    const uint64_t before = version();
+    const size_t moves = plan()["moves"].items().size();
+    REQUIRE(moves == 6);
+    site.run_for(15 * kSecond);
+    REQUIRE(version() == before);
+
+    SUBCASE("at once") { REQUIRE(site.order({"PUT", "/volume-hosts/master-4"}).is_ok()); }
+    SUBCASE("under another leader, when all hosts are back") {
+        const size_t leader = site.leader(), silent = (leader + 1) % 5;
+        site.kill_metad(silent);
+        site.run_for(10 * kSecond);
+        const ApiAnswer joined = site.order({"PUT", "/volume-hosts/master-4"});
+        CHECK(joined.json["message"].text().contains(fmt::format("for master-{}", silent + 1)));
+        site.kill_metad(leader);
+        site.run_for(15 * kSecond);
+        CHECK(version() == before + 1);
+        site.start_metad(leader);
+        site.start_metad(silent);
+    }
+    REQUIRE(site.eventually([&] { return plan()["volumes"].items().empty(); }));
+    site.run_for(15 * kSecond);
+    CHECK(version() == before + 2 + 2 * moves);
+    CHECK(site.get("/volumes/v0")["files"].number() == 1);
+
+    for (const char* volume : {"v0", "v1", "v2", "v3"}) {
+        const Json to = {{"to", "master-1,master-2,master-3"}};
+        REQUIRE(site.order({"POST", fmt::format("/volumes/{}/move", volume), to}).is_ok());
+    }
+    site.run_for(30 * kSecond);
+    CHECK(plan()["moves"].items().size() >= 4);
+}
+
 TEST_CASE("a volume can be mounted while group 0 has no majority") {
     Site site(5, 3);
     create_on(site, "master-5,master-4,master-3");

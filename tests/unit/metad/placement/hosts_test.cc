@@ -3,6 +3,8 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
+
 #include "common/base/prng.h"
 #include "metad/placement/host_identity.h"
 
@@ -48,6 +50,54 @@ TEST_CASE("hosts stay where they can, and the least loaded that answer fill up")
     CHECK(choose_hosts(hosts, {kM1, kM3, kM2}) == std::vector{kM1, kM3, kM2});
     CHECK(choose_hosts(hosts, {kM1, NodeId{9}, kM2}) == std::vector{kM1, kM2, kM4});
     CHECK(choose_hosts({hosts[0]}, {}) == std::vector{kM1});
+}
+
+TEST_CASE("an even load takes the fewest moves, and each leaves the rest of the plan") {
+    for (uint64_t seed = 1; seed <= 300; ++seed) {
+        CAPTURE(seed);
+        Prng random(seed);
+        const uint64_t old_hosts = random.between(3, 6), all = old_hosts + random.between(0, 3);
+        std::map<uint32_t, std::vector<NodeId>> volumes;
+        for (uint32_t group = 1; group <= seed % 20; ++group) {
+            while (volumes[group].size() < 3) {
+                const NodeId node{random.between(1, old_hosts)};
+                if (!std::ranges::contains(volumes[group], node)) volumes[group].push_back(node);
+            }
+        }
+        const auto hosts = [&] {
+            std::vector<Host> counted;
+            for (uint64_t node = 1; node <= all; ++node) counted.push_back({NodeId{node}});
+            for (const auto& [group, wanted] : volumes) {
+                ++counted[wanted[0].value - 1].leads;
+                for (const NodeId node : wanted) ++counted[node.value - 1].has;
+            }
+            std::ranges::sort(counted, std::greater(), &Host::has);
+            return counted;
+        };
+        const size_t replicas = 3 * volumes.size();
+        size_t surplus = 0, rank = 0;
+        for (const Host& host : hosts())
+            surplus += host.has - std::min(host.has, replicas / all + (rank++ < replicas % all));
+
+        std::vector<ReplicaMove> plan = plan_even_load(hosts(), volumes);
+        CHECK(plan.size() == surplus);
+        for (; !plan.empty(); plan.erase(plan.begin())) {
+            REQUIRE(plan_even_load(hosts(), volumes) == plan);
+            REQUIRE(!std::ranges::contains(volumes[plan[0].group], plan[0].to));
+            std::ranges::replace(volumes[plan[0].group], plan[0].from, plan[0].to);
+        }
+        CHECK(hosts().front().has - hosts().back().has <= 1);
+    }
+}
+
+TEST_CASE("a new host takes leads too, unless its disk is full") {
+    std::vector<Host> hosts = {{kM1, true, 4, 4}, {kM2, true, 4}, {kM3, true, 4}, {kM4}};
+    std::map<uint32_t, std::vector<NodeId>> volumes;
+    for (uint32_t group = 1; group <= 4; ++group) volumes[group] = {kM1, kM2, kM3};
+    CHECK(plan_even_load(hosts, volumes) ==
+          std::vector<ReplicaMove>{{1, kM1, kM4}, {2, kM3, kM4}, {3, kM2, kM4}});
+    hosts[3].is_full = true;
+    CHECK(plan_even_load(hosts, volumes).empty());
 }
 
 TEST_CASE("host identity: reboots change no host, and heartbeats settle moved chunkds (I41)") {
