@@ -115,7 +115,8 @@ elseif(LUMEO_SANITIZE STREQUAL "thread")
     add_link_options(-fsanitize=thread)
 endif()
 if(LUMEO_SANITIZE)
-    execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libasan.so
+    separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS}")
+    execute_process(COMMAND ${CMAKE_CXX_COMPILER} ${flags} -print-file-name=libasan.so
         OUTPUT_VARIABLE sanitizer OUTPUT_STRIP_TRAILING_WHITESPACE)
     file(REAL_PATH ${sanitizer} sanitizer)
     cmake_path(GET sanitizer PARENT_PATH CMAKE_BUILD_RPATH)
@@ -250,7 +251,7 @@ install(TARGETS ${programs} RUNTIME DESTINATION bin)
 install(PROGRAMS scripts/sync/lumeofs-sync-changes DESTINATION bin)
 configure_file(scripts/sync/lumeofs-sync-changes bin/lumeofs-sync-changes COPYONLY)
 install(TARGETS mount.fuse.lumeofs umount.fuse.lumeofs RUNTIME DESTINATION sbin)
-install(TARGETS lumeofs-http RUNTIME DESTINATION libexec/lumeofs)
+install(TARGETS lumeofs-http fsbench RUNTIME DESTINATION libexec/lumeofs)
 install(DIRECTORY packaging/monitoring packaging/logrotate DESTINATION share/lumeofs)
 install(PROGRAMS scripts/vip/check DESTINATION share/lumeofs/vip)
 configure_file(scripts/vip/check share/lumeofs/vip/check COPYONLY)  # beside bin, as when installed
@@ -267,7 +268,7 @@ install(DIRECTORY ${CMAKE_BINARY_DIR}/aliases/ DESTINATION lib/lumeofs/bin)
 add_custom_target(local_cluster DEPENDS lumeofs lumeofs-metad lumeofs-chunkd lumeofs-fuse lumeofs-http
     mount.fuse.lumeofs umount.fuse.lumeofs)
 add_custom_target(programs DEPENDS ${programs})
-add_dependencies(programs local_cluster)
+add_dependencies(programs local_cluster fsbench)
 if(TARGET liblumeofs)
     add_dependencies(programs liblumeofs)  # `cmake --install` wants it
     # Enough for the suites on real clusters.

@@ -11,11 +11,13 @@ target_link_libraries(leader_scale PRIVATE lumeo_metad ${TCMALLOC_LIBRARY})
 set_target_properties(leader_scale PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
 lumeo_speaks_messages(leader_scale scale_bench)
 
-# `scripts/dev bench` builds these when it needs them.
+# Installed, for `lumeofs bench`.
 file(GLOB fsbench_sources CONFIGURE_DEPENDS fsbench/*.cc)
-add_executable(fsbench EXCLUDE_FROM_ALL ${fsbench_sources})
+add_executable(fsbench ${fsbench_sources})
 target_link_libraries(fsbench PRIVATE lumeo_env)
 set_target_properties(fsbench PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
+
+# `scripts/dev bench` builds these when it needs them.
 add_executable(empty_fs EXCLUDE_FROM_ALL commit/empty_fs.cc commit/replicas.cc)
 add_executable(commit_load EXCLUDE_FROM_ALL commit/load.cc)
 add_executable(slow_disk EXCLUDE_FROM_ALL rig/slow_disk.cc)

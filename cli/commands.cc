@@ -504,6 +504,7 @@ constexpr Command kCommands[] = {
      "Load a file or tree into the disk cache of its mount",
      "MOUNTED --check --evict",
      warm_up},
+    {"bench", "Measure a mounted directory, in about a minute", "MOUNTED", measure_mount},
 
     {"top",
      "Show live activity by server and client, or by user, process or file",

@@ -23,7 +23,7 @@ constexpr Topic kTopics[] = {
      " file upload download ls cat clone rm chown job dirstat largest policy quota "},
     {"Data protection", " snapshot versions trash changes backup synceronly mirror "},
     {"Clients and access", " sessions client token export key certificate audit sync warmup "},
-    {"Monitoring and API", " top oplog stats profile slow metrics api "},
+    {"Monitoring and API", " top oplog stats bench profile slow metrics api "},
 };
 
 constexpr std::string_view kExamples[] = {
@@ -68,6 +68,7 @@ constexpr std::string_view kExamples[] = {
     "largest /home --depth 1",
     "warmup /mnt/imagenet",
     "warmup /mnt/imagenet --check",
+    "bench /mnt/projects",
     "top --by user",
     "top /mnt --by file",
     "changes keep 7d",

@@ -25,9 +25,9 @@ void run_applications(const Options& options, const std::string& root) {
 
     // The inputs are read into the page cache first, so that only the target is measured.
     run_script(R"(cat "$1")", {source.archive});
-    cool_down();
+    cool_down(options);
     if (!run_command("tar_extract", R"(tar xf "$1" -C "$2")", {source.archive, tree})) return;
-    cool_down();
+    cool_down(options);
     run_command("du_warm", R"(du -s "$1")", {tree});
     run_command("cp_r_warm", R"(cp -r "$1" "$2")", {tree, copy});
     if (prepare(options, Cache::cold)) run_command("du_cold", R"(du -s "$1")", {tree});
@@ -36,11 +36,11 @@ void run_applications(const Options& options, const std::string& root) {
     for (const Cache state : {Cache::cold, Cache::remount}) {
         if (prepare(options, state)) run_command("tar_read" + suffix(state), read_tree, {tree});
     }
-    cool_down();
+    cool_down(options);
     run_command("rm_rf", R"(rm -rf "$1")", {copy});
 
     run_script(R"(cat "$1"/.git/objects/pack/*)", {source.repository});
-    cool_down();
+    cool_down(options);
     const bool cloned = run_command(
         "git_clone", R"(git clone -q --no-local "$1" "$2")", {source.repository, clone});
     if (cloned && prepare(options, Cache::cold))

@@ -73,7 +73,7 @@ void run_existing_trees(const Options& options, const std::string& root) {
         // The cold workloads measure lookups; these measure only the change.
         measure(sets[i].each([](const auto& path) { return access(path.c_str(), F_OK) == 0; }),
                 INFINITY);
-        cool_down();
+        cool_down(options);
         run(options, "existing_" + changes[i].name, sets[i].each(changes[i].change));
     }
 }

@@ -31,6 +31,13 @@ void idle_for(Nanos interval) {
     loop.stop();
 }
 
+void write_back(const Options& options) {
+    if (!options.shares_host) return sync();
+    const int directory = open_or_fail(options.directory, O_RDONLY | O_DIRECTORY);
+    syncfs(directory);
+    close(directory);
+}
+
 }  // namespace
 
 void fail(const std::string& reason) {
@@ -99,16 +106,17 @@ std::string suffix(Cache state) {
 
 bool can_drop_caches() { return access(kDropCaches, W_OK) == 0; }
 
-void cool_down() {
-    sync();
+void cool_down(const Options& options) {
+    write_back(options);
     idle_for(100 * kMillisecond);
 }
 
 bool prepare(const Options& options, Cache state) {
     if (state == Cache::warm) {
-        cool_down();
+        cool_down(options);
         return true;
     }
+    if (options.shares_host) return false;
     if (state == Cache::cold ? !can_drop_caches() : options.remount_command.empty()) return false;
     sync();
     if (state == Cache::cold) {
@@ -125,7 +133,7 @@ bool prepare(const Options& options, Cache state) {
 
 void age_directories(const Options& options) {
     if (prepare(options, Cache::remount)) return;
-    sync();
+    write_back(options);
     idle_for(12 * kSecond);  // LumeoFS keeps an idle directory lease 5 s, and a write lease 10 s
 }
 

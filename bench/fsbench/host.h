@@ -35,8 +35,9 @@ enum class Cache : uint8_t { warm, cold, remount };
 std::string suffix(Cache state);
 bool can_drop_caches();
 // Writes back dirty data, so that one workload does not pay for the previous one.
-void cool_down();
-// Returns false if the state is unavailable: cold needs root, and remount needs --remount.
+void cool_down(const Options& options);
+// Returns false if the state is unavailable: cold needs root and no --brief, and remount needs
+// --remount.
 bool prepare(const Options& options, Cache state);
 // Makes the mount forget that it has created its directories: by --remount, or else by idling.
 void age_directories(const Options& options);

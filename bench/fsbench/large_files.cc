@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <span>
 
 #include "bench/fsbench/groups.h"
 #include "bench/fsbench/host.h"
@@ -39,7 +40,18 @@ off_t random_offset(size_t file_mib, uint64_t seed) {
     return off_t(Prng(seed).below(file_mib * kStreamIoBytes / kSmallIoBytes) * kSmallIoBytes);
 }
 
-bool read_all(int descriptor, std::string& buffer) {
+struct alignas(kSmallIoBytes) StreamBuffer {  // O_DIRECT may need the alignment
+    char bytes[kStreamIoBytes];
+};
+
+// The flags with which to read in that state. Nothing if it is unavailable.
+std::optional<int> prepare_reads(const Options& options, Cache state) {
+    if (state == Cache::cold && options.shares_host) return O_RDONLY | O_DIRECT;
+    if (state == Cache::warm || prepare(options, state)) return O_RDONLY;
+    return std::nullopt;
+}
+
+bool read_all(int descriptor, std::span<char> buffer) {
     for (size_t done = 0; done < buffer.size();) {
         const ssize_t size = read(descriptor, buffer.data() + done, buffer.size() - done);
         if (size <= 0) return false;
@@ -87,7 +99,7 @@ void report_streams(const Options& options,
 void write_sequentially(const Options& options, Streams& streams) {
     std::vector<std::string> buffers(streams.count);
     for (size_t i = 0; i < streams.count; ++i) buffers[i] = random_bytes(kStreamIoBytes, 100 + i);
-    cool_down();
+    cool_down(options);
     const std::vector<int> descriptors = streams.open_all(O_CREAT | O_TRUNC | O_WRONLY);
     const auto operation = [&](size_t stream, size_t index) {
         const uint64_t stamp = stamp_of(stream, index);
@@ -100,27 +112,29 @@ void write_sequentially(const Options& options, Streams& streams) {
 }
 
 void read_sequentially(const Options& options, const Streams& streams, Cache state) {
-    if (state != Cache::warm && !prepare(options, state)) return;
-    const std::vector<int> descriptors = streams.open_all(O_RDONLY);
-    std::vector<std::string> buffers(streams.count, std::string(kStreamIoBytes, '\0'));
+    const std::optional<int> flags = prepare_reads(options, state);
+    if (!flags) return;
+    const std::vector<int> descriptors = streams.open_all(*flags);
+    std::vector<StreamBuffer> buffers(streams.count);
     const auto operation = [&](size_t stream, size_t index) {
         const uint64_t stamp = stamp_of(stream, index);
-        return read_all(descriptors[stream], buffers[stream]) &&
-               memcmp(buffers[stream].data(), &stamp, sizeof stamp) == 0;
+        return read_all(descriptors[stream], buffers[stream].bytes) &&
+               memcmp(buffers[stream].bytes, &stamp, sizeof stamp) == 0;
     };
     const Measurement result = measure_reads(options, descriptors, streams.written_mib, operation);
     report_streams(options, "seq_read" + suffix(state), streams.count, result);
 }
 
 void read_randomly(const Options& options, const Streams& file, size_t threads) {
-    if (!prepare(options, Cache::cold)) return;
+    const std::optional<int> flags = prepare_reads(options, Cache::cold);
+    if (!flags) return;
     std::vector<int> descriptors(threads);
     for (int& descriptor : descriptors) {
-        descriptor = open_or_fail(file.path(0), O_RDONLY);
+        descriptor = open_or_fail(file.path(0), *flags);
         posix_fadvise(descriptor, 0, 0, POSIX_FADV_RANDOM);
     }
     const auto operation = [&](size_t thread, size_t index) {
-        char block[kSmallIoBytes];
+        alignas(kSmallIoBytes) char block[kSmallIoBytes];
         const off_t offset = random_offset(file.written_mib, stamp_of(thread, index));
         return pread(descriptors[thread], block, sizeof block, offset) == sizeof block;
     };
@@ -130,7 +144,7 @@ void read_randomly(const Options& options, const Streams& file, size_t threads) 
 }
 
 void write_randomly(const Options& options, const Streams& file) {
-    cool_down();
+    cool_down(options);
     const int descriptor = open_or_fail(file.path(0), O_WRONLY);
     const std::string block = random_bytes(kSmallIoBytes, 5);
     const auto operation = [&](size_t, size_t index) {
@@ -143,7 +157,7 @@ void write_randomly(const Options& options, const Streams& file) {
 }
 
 void append_durably(const Options& options, const std::string& path) {
-    cool_down();
+    cool_down(options);
     const int descriptor = open_or_fail(path, O_CREAT | O_WRONLY | O_APPEND);
     const std::string block = random_bytes(kSmallIoBytes, 6);
     const auto operation = [&](size_t, size_t) {
@@ -163,6 +177,7 @@ void run_large_files(const Options& options, const std::string& root) {
     read_randomly(options, single, 1);
     read_randomly(options, single, options.threads);
     write_randomly(options, single);
+    close(open_or_fail(single.path(0), O_WRONLY | O_TRUNC));  // a trash would keep its data
     remove_tree(single.path(0));
     append_durably(options, root + "/append");
     Streams parallel{root + "/parallel", options.threads};

@@ -11,7 +11,7 @@
 int main(int argc, char** argv) {
     using namespace lumeofs::fsbench;
     const Options options = parse_options(argc, argv);
-    if (!can_drop_caches())
+    if (!options.shares_host && !can_drop_caches())
         fputs("fsbench: skipping the cold workloads: dropping caches needs root\n", stderr);
     // A working directory inside the target would prevent a remount.
     if (chdir("/") != 0) fail("cannot change to the root directory");

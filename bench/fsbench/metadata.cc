@@ -86,7 +86,7 @@ void run_metadata(const Options& options, const std::string& root) {
     auto shared = FileSet::in_one_directory(root + "/shared", threads, count);
     // Later workloads use only the files that this one reached within its time limit.
     const auto modify = [&](const std::string& name, FileSet& files, bool (*action)(Path)) {
-        cool_down();
+        cool_down(options);
         files.count = run(options, name, files.each(action));
     };
     modify("create_1t", serial, create_file);
@@ -97,7 +97,7 @@ void run_metadata(const Options& options, const std::string& root) {
         run_stat(options, separate, state);
     }
     run_stat(options, serial, Cache::remount);
-    cool_down();
+    cool_down(options);
     run(options, "open_close_1t", serial.each(open_and_close));
     run(options, with_threads("open_close", threads), separate.each(open_and_close));
     modify("rename_1t", serial, rename_file);

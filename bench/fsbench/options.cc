@@ -14,6 +14,8 @@ namespace {
 constexpr const char* kUsage = R"(usage: fsbench [OPTIONS] DIR
   --groups LIST    workloads to run [meta,small,data,real,existing]
   --quick          small sizes, about a minute in total; later options override it
+  --brief          what `lumeofs bench` runs: it neither syncs nor drops the host's caches, reads
+                   cold large files with O_DIRECT, and skips the other cold workloads
   --files N        files in the metadata workloads [4000]
   --ls N           entries in the listed directory [10000]
   --small N        4 KiB files [2000]
@@ -69,6 +71,17 @@ void use_quick_sizes(Options& options) {
     options.command_seconds_max = 15;
 }
 
+void use_brief_run(Options& options) {
+    options.groups = {"small", "data", "existing"};
+    options.shares_host = true;
+    options.small_files = 500;
+    options.existing_files = 100;
+    options.data_mib = 512;
+    options.random_operations = 2000;
+    options.appends = 500;
+    options.workload_seconds_max = 2;
+}
+
 // `argument` is null at the end of the command line.
 void set_option(Options& options, const std::string& flag, const char* argument) {
     const std::map<std::string, size_t*> counts = {
@@ -119,6 +132,8 @@ Options parse_options(int argc, char** argv) {
             exit(0);
         } else if (word == "--quick") {
             use_quick_sizes(options);
+        } else if (word == "--brief") {
+            use_brief_run(options);
         } else if (word == "--keep") {
             options.keep = true;
         } else if (word == "-v") {

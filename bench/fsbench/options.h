@@ -24,6 +24,7 @@ struct Options {
     size_t threads = 4;
     double workload_seconds_max = 8;
     double command_seconds_max = 60;
+    bool shares_host = false;  // it leaves the host's caches alone
     bool keep = false;
     bool verbose = false;
 };

@@ -37,7 +37,7 @@ void run_small_files(const Options& options, const std::string& root) {
             [&](const std::string& path) { return write_file(path, contents, durable); });
         const char* name = durable ? "small_write_fsync" : "small_write";
         files.count = run(options, with_threads(name, workload.threads), workload);
-        cool_down();
+        cool_down(options);
     };
     const auto run_reads = [&](const FileSet& files, Cache state) {
         if (!prepare(options, state)) return;
@@ -50,7 +50,7 @@ void run_small_files(const Options& options, const std::string& root) {
     auto parallel = FileSet::in_directory_per_thread(root + "/plain", threads, count);
     auto synced_serial = FileSet::in_one_directory(root + "/synced", 1, count / 2);
     auto synced_parallel = FileSet::in_directory_per_thread(root + "/synced", threads, count / 2);
-    cool_down();
+    cool_down(options);
     run_writes(serial, false);
     run_writes(parallel, false);
     run_writes(synced_serial, true);

@@ -83,6 +83,8 @@ Run init_cluster, join_cluster;
 Run sync_mount;
 // warmup.cc: the disk cache of a mount
 Run warm_up;
+// bench.cc
+Run measure_mount;
 // mount_upgrades.cc
 Run upgrade_mounts;
 // activity.cc: the sources of load; tree_scans.cc: questions about whole trees

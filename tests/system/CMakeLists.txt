@@ -7,6 +7,7 @@ lumeo_cluster_test(access 60 tests/system/access/run SKIP strangers_cost_little 
 lumeo_cluster_test(alerts_long 150 LONG system tests/system/alerts/run)
 lumeo_cluster_test(alerts 15 tests/system/alerts/run safeguards audited_jobs)
 lumeo_cluster_test(cache 30 tests/system/cache/run)
+lumeo_cluster_test(moving 60 tests/system/moving/run)
 lumeo_cluster_test(changes 30 tests/system/changes/run --rounds 1 settings authors manager rsync
     rsync_limits)
 lumeo_cluster_test(changes_long 600 LONG system tests/system/changes/run --count 100000 --rounds 60
