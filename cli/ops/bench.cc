@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // `lumeofs bench`: runs fsbench in a directory, and explains its figures.
 #include <absl/cleanup/cleanup.h>
+#include <fcntl.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -60,19 +62,16 @@ std::string bench_text(const Json& answer) {
 }
 
 // The trash would keep the data of the large files.
-void remove_bench_files(const std::string& directory) {
+void empty_bench_directory(const std::string& directory) {
     namespace fs = std::filesystem;
     std::error_code error, ignored;
     for (fs::recursive_directory_iterator at(directory, error), end; !error && at != end;
          at.increment(error)) {
-        if (at->is_regular_file(ignored) && at->file_size(ignored) > (1 << 20))
+        if (fs::is_regular_file(at->symlink_status(ignored)) && at->file_size(ignored) > (1 << 20))
             fs::resize_file(at->path(), 0, ignored);
     }
-    fs::remove_all(directory, error);
-    if (error) {
-        const std::string text = format("cannot remove {}: {}", directory, error.message());
-        std::fprintf(stderr, "lumeofs: %s\n", printable(text).c_str());
-    }
+    for (fs::directory_iterator at(directory, error), end; !error && at != end; at.increment(error))
+        fs::remove_all(at->path(), ignored);
 }
 
 // Its lines of JSON. A signal ends it, but not this process, which has to remove the files.
@@ -86,8 +85,12 @@ Result<std::string> run_fsbench(const std::string& directory) {
 
     sigset_t awaited, before;
     sigemptyset(&awaited);
-    for (const int number : {SIGCHLD, SIGHUP, SIGINT, SIGTERM}) sigaddset(&awaited, number);
     std::signal(SIGCHLD, SIG_DFL);
+    for (const int number : {SIGCHLD, SIGHUP, SIGINT, SIGTERM}) {
+        struct sigaction action = {};
+        sigaction(number, nullptr, &action);
+        if (action.sa_handler != SIG_IGN) sigaddset(&awaited, number);
+    }
     pthread_sigmask(SIG_BLOCK, &awaited, &before);
     const absl::Cleanup unblock = [&before] { pthread_sigmask(SIG_SETMASK, &before, nullptr); };
     LFS_ASSIGN(const pid_t child,
@@ -106,6 +109,20 @@ Result<std::string> run_fsbench(const std::string& directory) {
     return read_whole_file(format("/proc/self/fd/{}", output));
 }
 
+// Whoever can write the parent could put a link in its place, so the name is used only this once.
+Result<std::string> run_in_directory(const std::string& directory) {
+    const int fd = open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0) return Status(Errc::io, directory + ": " + std::strerror(errno));
+    const absl::Cleanup close_directory = [fd] { close(fd); };
+    struct stat found = {};
+    if (fstat(fd, &found) != 0 || found.st_uid != geteuid() || (found.st_mode & 022) != 0)
+        return Status(Errc::perm, "another user owns what it creates there; run it as that user");
+    const std::string held = format("/proc/{}/fd/{}", getpid(), fd);
+    Result<std::string> lines = run_fsbench(held);
+    empty_bench_directory(held);
+    return lines;
+}
+
 }  // namespace
 
 int measure_mount(Call& call) {
@@ -118,8 +135,11 @@ int measure_mount(Call& call) {
             api_error(400, "bad_request", format("cannot write in '{}': {}", place, why)));
     }
     if (!call.as_json()) std::fputs("lumeofs: measuring, for about a minute\n", stderr);
-    const Result<std::string> lines = run_fsbench(directory);
-    remove_bench_files(directory);
+    const Result<std::string> lines = run_in_directory(directory);
+    if (rmdir(directory.c_str()) != 0) {
+        const std::string text = format("cannot remove {}: {}", directory, std::strerror(errno));
+        std::fprintf(stderr, "lumeofs: %s\n", printable(text).c_str());
+    }
     if (!lines)
         return call.complain(api_error(409, "conflict", std::string(lines.status().text())));
 
