@@ -11,6 +11,7 @@
 #include <optional>
 #include <vector>
 
+#include "client/base/view_numbers.h"
 #include "fuse/nodes/job_thread.h"
 #include "fuse/serving/session.h"
 #include "fuse/sync/trigger_calls.h"
