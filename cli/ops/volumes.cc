@@ -191,7 +191,9 @@ int leave_volumes(Call& call) {
 
 int join_volumes(Call& call) {
     const ApiRequest plan = call.request("GET /volume-hosts/*");
-    const ApiAnswer begun = call["plan"].flag() ? call.ask(plan) : call.ask("PUT /volume-hosts/*");
+    ApiRequest join = call.request("PUT /volume-hosts/*");
+    join.arguments.set("even", true);
+    const ApiAnswer begun = call.ask(call["plan"].flag() ? plan : join);
     if (!begun.is_ok() || call["plan"].flag() || !call["wait"].flag())
         return call.tell(begun, moves_text);
     return await_moves(call, plan);

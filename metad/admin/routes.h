@@ -180,7 +180,7 @@ inline constexpr Route kRoutes[] = {
     {"POST /volumes/*/move to", Right::admin, move_volume},
     {"GET /volume-changes limit", Right::view, list_map_changes},
     {"GET /volume-hosts/*", Right::view, plan_joining},
-    {"PUT /volume-hosts/*", Right::admin, begin_hosting},
+    {"PUT /volume-hosts/* even", Right::admin, begin_hosting},
     {"DELETE /volume-hosts/*", Right::admin, end_hosting},
     {"GET /login/volumes", Right::admin, tell_of_volumes},
     {"POST /login/volume group method path arguments caller manager address",

@@ -153,8 +153,9 @@ private:
         }
         switch (random_.below(10)) {
             case 0:
-                return ask(
-                    {random_.chance(1, 2) ? "PUT" : "DELETE", "/volume-hosts/" + *chosen.begin()});
+                if (random_.chance(1, 2))
+                    return ask({"PUT", "/volume-hosts/" + *chosen.begin(), {{"even", true}}});
+                return ask({"DELETE", "/volume-hosts/" + *chosen.begin()});
             case 1: return ask({"POST", "/volumes", {{"name", "other"}}});
             case 2: return ask({"DELETE", "/volumes/other", {{"lost", true}}});
             case 3: return retire_chunkd();

@@ -407,15 +407,16 @@ void plan_joining(Office& at, const ApiRequest& request, const ApiDone& done) {
 void begin_hosting(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const NodeId id, metad_called(at.leader, request.subject));
     const std::string what = metad_name(id) + " hosts volumes";
-    Json plan = join_plan(at, id);
-    plan.set("message", what + "; " + plan["message"].text());
+    const bool evens_out = request.arguments["even"].flag();
+    Json plan = evens_out ? join_plan(at, id) : Json{{"volumes", std::vector<Json>()}};
+    plan.set("message", evens_out ? what + "; " + plan["message"].text() : what);
     const auto make = [=, &at](VolumeMap map) -> Result<wire::MapChangeT> {
         const bool was_host = std::ranges::contains(at.jobs.volumes.hosts(map), id, &Host::node);
         map.hosts[id] = true;
-        const bool is_even = at.jobs.volumes.plan(map).empty();
-        if (was_host && (is_even || map.joining.contains(id))) return Status(Errc::exist);
+        const bool moves = evens_out && !at.jobs.volumes.plan(map).empty();
+        if (was_host && (!moves || map.joining.contains(id))) return Status(Errc::exist);
         wire::MapChangeT change = change_of_host(id, true, what);
-        if (!is_even) change.wanted = {id.value};
+        if (moves) change.wanted = {id.value};
         return change;
     };
     change_host(at, request, plan, done, make);

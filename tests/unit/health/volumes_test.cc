@@ -138,15 +138,17 @@ TEST_CASE("a metad that joins takes its share as planned, and later moves stay")
     const uint64_t before = version();
     const size_t moves = plan()["moves"].items().size();
     REQUIRE(moves == 6);
+    const ApiRequest join{"PUT", "/volume-hosts/master-4", {{"even", true}}};
+    REQUIRE(site.order({"PUT", join.path}).is_ok());
     site.run_for(15 * kSecond);
     REQUIRE(version() == before);
 
-    SUBCASE("at once") { REQUIRE(site.order({"PUT", "/volume-hosts/master-4"}).is_ok()); }
+    SUBCASE("at once") { REQUIRE(site.order(join).is_ok()); }
     SUBCASE("under another leader, when all hosts are back") {
         const size_t leader = site.leader(), silent = (leader + 1) % 5;
         site.kill_metad(silent);
         site.run_for(10 * kSecond);
-        const ApiAnswer joined = site.order({"PUT", "/volume-hosts/master-4"});
+        const ApiAnswer joined = site.order(join);
         CHECK(joined.json["message"].text().contains(fmt::format("for master-{}", silent + 1)));
         site.kill_metad(leader);
         site.run_for(15 * kSecond);
