@@ -30,7 +30,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
         store.add(record);
     }
     const RecordStore::Contents before = RecordStore::read(memory);
-    LFS_ASSERT(before.is_whole != store.has_failed());
+    LFS_ASSERT(before.is_whole != store.has_missing());
     JournalContents::read(memory, false);
 
     for (; rest.size() >= 3; rest = rest.subspan(3))
