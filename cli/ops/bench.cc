@@ -109,7 +109,7 @@ Result<std::string> run_fsbench(const std::string& directory) {
     return read_whole_file(format("/proc/self/fd/{}", output));
 }
 
-// Whoever can write the parent could put a link in its place, so the name is used only this once.
+// The owner of the parent could put a link in its place, so the name is used only this once.
 Result<std::string> run_in_directory(const std::string& directory) {
     const int fd = open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0) return Status(Errc::io, directory + ": " + std::strerror(errno));
