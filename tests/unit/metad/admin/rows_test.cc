@@ -30,6 +30,7 @@ TEST_CASE("no question reads more than 2,000 rows in one task") {
         if (path.starts_with("/backup")) continue;                               // nor a folder
         if (path.starts_with("/mirrors/")) continue;                    // nor a second site
         if (path == "/changes" || path == "/changes/cursor") continue;  // nor a change log
+        if (path == "/volume-hosts/*") continue;                        // nor a metad with a name
         if (path == "/nodes/*/disks") continue;                         // the chunkd answers it
         if (path == "/volumes/*") path = "/volumes/default";
         if (path.find('*') != path.npos) path.replace(path.find('*'), 1, std::to_string(t.lost));
