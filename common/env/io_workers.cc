@@ -13,6 +13,7 @@
 #include <mutex>
 #include <optional>
 #include <set>
+#include <utility>
 #include <vector>
 
 namespace lumeofs {
@@ -44,6 +45,9 @@ private:
 // Threads start on demand. One that posts a completion to an idle loop runs it too (real_loop.h),
 // which saves a wake-up. It does not count as idle meanwhile, so that task may call wait().
 // If the system refuses a thread, the caller runs the job.
+//
+// A wake-up costs more than a small job takes on the loop, so one is under way at a time: the woken
+// thread wakes the next, and a thread that has ended a job takes another without sleeping.
 class IoThreads final : public IoWorkers {
 public:
     IoThreads(Loop* loop, size_t threads_max) : loop_(loop), threads_max_(threads_max) {}
@@ -76,8 +80,7 @@ public:
         }
         shared_->jobs.push_back({std::move(step), std::move(done)});
         ++shared_->unfinished;
-        lock.unlock();
-        shared_->has_job.release();
+        unlock_and_wake(*shared_, lock);
     }
 
     bool wait() override {
@@ -108,7 +111,8 @@ private:
     };
     struct Shared {
         std::mutex mutex;
-        Semaphore has_job;  // released once for each job, and for each thread at the end
+        Semaphore has_job;  // released for each wake-up, and for each thread at the end
+        bool is_waking = false;
         std::condition_variable finished;
         std::deque<Work> jobs;
         size_t idle = 0;
@@ -163,29 +167,39 @@ private:
         });
     }
 
+    static void unlock_and_wake(Shared& shared, std::unique_lock<std::mutex>& lock) {
+        const bool wakes =
+            !shared.jobs.empty() && shared.idle > 0 && !std::exchange(shared.is_waking, true);
+        lock.unlock();
+        if (wakes) shared.has_job.release();
+    }
+
     static void work(const std::shared_ptr<Shared>& shared, Loop* loop) {
-        while (true) {
-            shared->has_job.acquire();
-            std::unique_lock lock(shared->mutex);
-            if (shared->stopped) return;
+        std::unique_lock lock(shared->mutex);
+        while (!shared->stopped) {
+            if (shared->jobs.empty()) {
+                lock.unlock();
+                shared->has_job.acquire();
+                lock.lock();
+                shared->is_waking = false;
+                continue;
+            }
             Work job = std::move(shared->jobs.front());
             shared->jobs.pop_front();
             --shared->idle;
             shared->calling.insert(pthread_self());
-            lock.unlock();
+            unlock_and_wake(*shared, lock);
             for (bool more = true; more && !shared->stopped; ++shared->calls) more = job.step();
             lock.lock();
             if (shared->abandoned) return;
             shared->calling.erase(pthread_self());
             --shared->unfinished;
             shared->finished.notify_all();
-            if (loop == nullptr) {
-                ++shared->idle;
-                continue;
+            if (loop != nullptr) {
+                lock.unlock();
+                complete(shared, *loop, std::move(job));
+                lock.lock();
             }
-            lock.unlock();
-            complete(shared, *loop, std::move(job));
-            lock.lock();
             ++shared->idle;
         }
     }

@@ -65,6 +65,24 @@ TEST_CASE("a process that gets no more threads runs its jobs itself") {
     });
 }
 
+TEST_CASE("no job of a burst waits for another one to end") {
+    constexpr int kJobs = 16;
+    RealLoop loop;
+    const auto workers = make_io_threads(loop);
+    workers->limit_waits(20 * kSecond, nullptr);
+    for (int burst = 0; burst < 200; ++burst) {
+        const auto all_run = std::make_shared<std::latch>(kJobs);
+        bool have_ended = false;
+        loop.run_and_wait([&] {
+            for (int job = 0; job < kJobs; ++job)
+                workers->run([all_run] { return all_run->arrive_and_wait(), false; }, [] {});
+            have_ended = workers->wait();
+        });
+        REQUIRE(have_ended);
+    }
+    loop.stop();
+}
+
 TEST_CASE("a completion may drain its queue and destroy it") {
     std::string dir = std::filesystem::temp_directory_path() / "lumeofs-queue-XXXXXX";
     REQUIRE(mkdtemp(dir.data()) != nullptr);
