@@ -5,7 +5,10 @@
 #include <pthread.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <atomic>
 #include <cerrno>
 #include <csignal>
@@ -81,9 +84,16 @@ Status SharedMemory::grow(size_t size) {
     return {};
 }
 
+// A read fault maps 16 written pages at once, but only one that fallocate() has reserved.
 bool SharedMemory::reserve(std::span<uint8_t> part) const {
-    if (fallocate(fd(), 0, part.data() - bytes_.data(), std::ssize(part)) != 0) return false;
-    map_for_writing(part);
+    static std::array<uint8_t, size_t{64} << 10> zeros;
+    for (std::span left = part; !left.empty();) {
+        const size_t length = std::min(left.size(), zeros.size());
+        const ssize_t written = pwrite(fd(), zeros.data(), length, left.data() - bytes_.data());
+        if (written <= 0) return false;
+        left = left.subspan(static_cast<size_t>(written));
+    }
+    map_for_reading(part);
     return true;
 }
 
