@@ -18,7 +18,10 @@ struct ssl_st;
 
 namespace lumeofs::auth {
 
-inline constexpr size_t kRecordBytes = 16 * 1024;  // of content, at most
+// The content of a record that is sent, at most. libssl copies it to 8 bytes past an aligned
+// address, and on AMD Zen 3 a copy is 14 times slower if its target is 1 to 31 bytes further into
+// its page than its source. With 16 KiB, that would hold for all records of an aligned payload.
+inline constexpr size_t kRecordBytes = 16 * 1024 - 64;
 
 class TlsChannel {
 public:

@@ -14,7 +14,7 @@ namespace {
 // the refusal would be lost.
 constexpr size_t kFirstBytes = 1024;
 constexpr size_t kHintBytesMax = 400;
-constexpr size_t kSealedAtOnce = 16 * auth::kRecordBytes;  // each way
+constexpr size_t kSealedAtOnce = 17 * auth::kRecordBytes;  // each way; a little over 256 KiB
 
 // In the dialler's words: the other side's are in its own log.
 Status refused(Errc why, const Hello& own, const Hello& peer) {
