@@ -259,6 +259,11 @@ bool is_renaming(const SystemCall& call) {
     return call.number == SYS_renameat || call.number == SYS_renameat2;
 }
 
+// For the stack pointer, see needs_only_permissions().
+bool is_reading(const SystemCall& call) {
+    return call.stack_pointer > UINT32_MAX && (call.number == SYS_read || call.number == SYS_readv);
+}
+
 bool passes_through(const SystemCall& call) {
     // clang-format off
     constexpr long kPassing[] = {

@@ -61,6 +61,7 @@ SystemCall call_of(pid_t pid);  // it waits until the thread sleeps: see thread_
 // Does it change the data of a file? False if it is not known.
 bool changes_data(const SystemCall& call);
 bool is_renaming(const SystemCall& call);  // likewise
+bool is_reading(const SystemCall& call);   // likewise
 // Does it keep no directory, unlike chdir or opendir? Likewise.
 bool passes_through(const SystemCall& call);
 // Does it use the attributes of directories only to check permissions? Likewise.

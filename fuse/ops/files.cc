@@ -61,6 +61,7 @@ void read_file_data(
     fuse_req_t req, fuse_ino_t /*ino*/, size_t size, off_t offset, fuse_file_info* info) {
     Session& s = session_of(req);
     s.run(req, "read", [&](RequestPtr r) {
+        if (info->fh == 0) return r->error(Status(Errc::stale));  // Request::answers_listener()
         const client::DataRange range{static_cast<uint64_t>(offset), size};
         auto answer =
             done_with<client::ReadData>(r, [size](Request& q, auto& data) { q.data(data, size); });

@@ -111,7 +111,24 @@ fuse_req_t Request::take() {
     return std::exchange(req_, nullptr);
 }
 
+// Inside the read(2) of a fanotify listener, the kernel opens the file of an event, which may be
+// gone by now. An error would fail that call, and scanners exit then. So it gets handle 0, which no
+// file has. False: the open is known to be another call's.
+bool Request::answers_listener() {
+    if (!call) {
+        const RequestPtr self = shared_from_this();
+        session_.with_call(self, [self] { self->error(Status(Errc::stale)); });
+        return true;
+    }
+    if (!is_reading(*call)) return false;
+    fuse_file_info info = {};
+    info.direct_io = info.keep_cache = info.noflush = 1;
+    reply_open(take(), info);
+    return true;
+}
+
 void Request::error(const Status& status) {
+    if (status.code() == Errc::stale && facts_.opens && answers_listener()) return;
     if (is_internal(status.code())) {
         LFS_LOG(error, "{}: internal error came to the edge: {}", name_, status.to_string());
     }

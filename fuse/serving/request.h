@@ -20,7 +20,7 @@ namespace lumeofs::fusefs {
 class Session;
 struct Operation;
 
-class Request {
+class Request : public std::enable_shared_from_this<Request> {
 public:
     Request(Session& session, fuse_req_t req, const char* name);
     ~Request();
@@ -58,6 +58,7 @@ public:
 private:
     friend class Session;
     fuse_req_t take();  // for the answer; asserts that there was none yet
+    bool answers_listener();
 
     Session& session_;
     fuse_req_t req_;
