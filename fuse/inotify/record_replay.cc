@@ -35,6 +35,7 @@ uint32_t opcode_for(ChangeKind kind, bool is_directory) {
 ReplayThread::Job job_for(const Replayer& replayer,
                           ChangeKind kind,
                           bool is_directory,
+                          uint32_t parent_generation,
                           const Script& script) {
     const ScriptedName& name = script.names().front();
     return [=,
@@ -48,7 +49,9 @@ ReplayThread::Job job_for(const Replayer& replayer,
             case ChangeKind::removed: return calls.remove(entry, is_directory);
             case ChangeKind::renamed: return calls.rename(entry, to);
             case ChangeKind::written: return calls.touch(Touch::modify, entry, node, phantom);
-            case ChangeKind::closed: return calls.touch(Touch::close, entry, node, phantom);
+            case ChangeKind::closed:
+                return node == 0 ? calls.touch(Touch::close, entry, node, phantom)
+                                 : calls.close_attached(entry, parent_generation, node, phantom);
             case ChangeKind::attributes:
             case ChangeKind::gap: break;
         }
@@ -84,6 +87,7 @@ void RecordReplay::raise(const wire::ChangeRecordT& record, bool may_precede_cra
                     is_unlisted_directory(record.replaced, record.replaced_type);
     has_moved_directory_ = false;
     done_ = std::move(done);
+    replayer_.begin_record(InodeId{record.ino});
     if (kind_ == ChangeKind::attributes && is_directory_ && has(record.ino)) {
         to_touch_ = {InodeId{record.ino}};
         return touch_directories();
@@ -122,9 +126,13 @@ void RecordReplay::choose_names(const wire::ChangeRecordT& record) {
     const bool moves = kind_ == ChangeKind::renamed && is_directory_;
     if (moves && known.last_seen(first.node) && known.place_of(first.node) != first.place)
         first.node = {};
+    // V3 and V8 need the real parent, even if the kernel has to look it up.
+    const bool needs_parent = first.node && (moves || kind_ == ChangeKind::closed);
     for (ScriptedName& name : names_) {
-        if (!(moves && first.node) && !has(name.place.parent.value)) name.place = {};
+        if (!needs_parent && !has(name.place.parent.value)) name.place = {};
     }
+    // The name has not vanished, so only the watches of the replaced file hear of the removal.
+    if (kind_ == ChangeKind::removed && record.replaced != 0) first.place = {};
 }
 
 // The kernel ends the watches of a node that loses its last link. It may have another one, or
@@ -183,7 +191,9 @@ void RecordReplay::hide(size_t index, InodeId to_touch) {
 void RecordReplay::call() {
     const auto is_seen = [](const ScriptedName& name) { return name.place.parent || name.node; };
     if (std::ranges::none_of(names_, is_seen)) return touch_directories();
-    if (kind_ == ChangeKind::closed && names_[0].node && !programs_.begin_close(names_[0].node)) {
+    const ScriptedName& first = names_[0];
+    if (kind_ == ChangeKind::closed && first.node &&
+        !(first.place.parent && programs_.begin_close(first.node))) {
         ++weakened_;
         kind_ = ChangeKind::attributes;
     }
@@ -194,7 +204,10 @@ void RecordReplay::call() {
     replayer_.replay(
         opcode_for(kind_, is_directory_),
         names,
-        [this](const Script& script) { return job_for(replayer_, kind_, is_directory_, script); },
+        [this](const Script& script) {
+            const uint32_t generation = session_.known_nodes().generation(names_[0].place.parent);
+            return job_for(replayer_, kind_, is_directory_, generation, script);
+        },
         [this](const Script& script) { called(script); });
 }
 

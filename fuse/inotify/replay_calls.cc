@@ -24,17 +24,38 @@ int touch_open(ReplayCalls::Touch how, int node) {
         const timespec only_mtime[] = {{0, UTIME_OMIT}, {0, UTIME_NOW}};
         return errno_of(utimensat(AT_FDCWD, link.c_str(), only_mtime, 0));
     }
-    const OwnedFd file(open(link.c_str(), O_WRONLY | O_NONBLOCK | O_CLOEXEC));
+    // A FIFO needs a reader.
+    const OwnedFd file(open(link.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC));
     return errno_of(file.get());
+}
+
+int touch_name(ReplayCalls::Touch how,
+               int directory,
+               const std::string& name,
+               uint64_t node,
+               uint64_t phantom) {
+    const OwnedFd found(open_path(directory, name, kInside, O_NOFOLLOW));
+    if (!found) return errno;
+    const uint64_t number = number_of(found.get());
+    if (number == 0 || (number != node && number != phantom)) return ESTALE;
+    return touch_open(how, found.get());
+}
+
+// A handle needs a directory of its mount. Unlike an open one, a working directory raises no event.
+OwnedFd open_directory(int root, uint64_t directory, uint32_t generation) {
+    if (fchdir(root) != 0) return {};
+    OwnedFd opened(open_node(AT_FDCWD, directory, generation));
+    return chdir("/") == 0 ? std::move(opened) : OwnedFd();
 }
 
 }  // namespace
 
-// A handle needs a directory of its mount. Unlike an open one, a working directory raises no event.
 int ReplayCalls::enter_mount(const std::string& mount_point, dev_t device) {
     OwnedFd root(open_root(mount_point));
     if (!root || !is_on(root.get(), device)) return ENODEV;
     if (fchdir(root.get()) != 0) return errno;
+    mount_point_ = mount_point;
+    device_ = device;
     held_[FUSE_ROOT_ID] = std::move(root);
     return faccessat(AT_FDCWD, ".", W_OK, AT_EACCESS) != 0 && errno == EROFS ? EROFS : 0;
 }
@@ -61,8 +82,7 @@ int ReplayCalls::hold_by_path(uint64_t directory, const std::string& path) {
 }
 
 int ReplayCalls::hold_by_handle(uint64_t directory, uint32_t generation) {
-    if (!held_.contains(FUSE_ROOT_ID)) return EBADF;
-    return hold(directory, OwnedFd(open_node(AT_FDCWD, directory, generation)));
+    return hold(directory, open_directory(descriptor(FUSE_ROOT_ID), directory, generation));
 }
 
 int ReplayCalls::hold_by_name(uint64_t directory, const Entry& entry) {
@@ -86,11 +106,26 @@ int ReplayCalls::rename(const Entry& from, const Entry& to) {
 }
 
 int ReplayCalls::touch(Touch how, const Entry& entry, uint64_t node, uint64_t phantom) {
-    const OwnedFd found(open_path(descriptor(entry.directory), entry.name, kInside, O_NOFOLLOW));
-    if (!found) return errno;
-    const uint64_t number = number_of(found.get());
-    if (number == 0 || (number != node && number != phantom)) return ESTALE;
-    return touch_open(how, found.get());
+    return touch_name(how, descriptor(entry.directory), entry.name, node, phantom);
+}
+
+// The way may lead through another mount of LumeoFS, which refuses the identity of replays.
+// The held root keeps the file system alive, so no other one has its device number.
+OwnedFd ReplayCalls::open_attached_root() const {
+    OwnedFd root(use_group(getegid()) ? open_path(AT_FDCWD, mount_point_, 0) : -1);
+    const bool is_ours = use_group(kReplayGroup) && root && is_on(root.get(), device_) &&
+                         number_of(root.get()) == FUSE_ROOT_ID;
+    return is_ours ? std::move(root) : OwnedFd();
+}
+
+int ReplayCalls::close_attached(const Entry& entry,
+                                uint32_t generation,
+                                uint64_t node,
+                                uint64_t phantom) {
+    const OwnedFd directory =
+        open_directory(open_attached_root().get(), entry.directory, generation);
+    if (!directory) return ENODEV;
+    return touch_name(Touch::close, directory.get(), entry.name, node, phantom);
 }
 
 int ReplayCalls::touch_directory(uint64_t directory) {

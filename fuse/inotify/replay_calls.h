@@ -38,12 +38,17 @@ public:
     int rename(const Entry& from, const Entry& to);
     // ESTALE unless the name leads to one of the two nodes: it could be a device.
     int touch(Touch how, const Entry& entry, uint64_t node, uint64_t phantom);
+    // The same with Touch::close. The mount at the mount point is busy meanwhile (V8).
+    int close_attached(const Entry& entry, uint32_t generation, uint64_t node, uint64_t phantom);
     int touch_directory(uint64_t directory);
 
 private:
     int descriptor(uint64_t directory) const;  // -1 if it is not held
     int hold(uint64_t directory, OwnedFd opened);
+    OwnedFd open_attached_root() const;
 
+    std::string mount_point_;
+    dev_t device_ = 0;
     std::map<uint64_t, OwnedFd> held_;
 };
 

@@ -94,6 +94,7 @@ void Replayer::run(std::unique_ptr<Script> script,
         session_.barrier().finish();
         is_read_only_ |= error == EROFS;
         const std::unique_ptr<Script> finished = std::move(script_);
+        finished->call_returned(error);
         send_delayed();
         done(*finished, error);
     });

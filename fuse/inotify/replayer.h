@@ -40,6 +40,7 @@ public:
     // The kernel reports the end of a directory only when nobody holds it.
     void drop(InodeId directory, const Task& done);
 
+    void begin_record(InodeId subject) { host_.turn_to(subject); }
     // Before the cluster is asked whether the node is gone: it may return from the trash later.
     void watch_for_return(InodeId node) { host_.has_returned.emplace(node, false); }
     void end_record() { host_.has_returned.clear(); }

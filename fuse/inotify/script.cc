@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <utility>
 
 #include "fuse/kernel/open_reply.h"
 #include "fuse/serving/replay_barrier.h"
@@ -36,10 +37,6 @@ client::Attr blank_attr(InodeId node, uint32_t type) {
     return attr;
 }
 
-client::Attr phantom_attr(const ScriptedName& name) {
-    return blank_attr(name.phantom, S_ISDIR(name.type) ? S_IFDIR : S_IFREG);
-}
-
 fuse_entry_out untimed_entry(client::Attr attr) {
     attr.attr_time = attr.name_time = 0;
     return to_entry_out(to_entry(attr));
@@ -47,17 +44,32 @@ fuse_entry_out untimed_entry(client::Attr attr) {
 
 }  // namespace
 
+void ScriptHost::turn_to(InodeId next) {
+    if (std::exchange(subject, next) == next) return;
+    for (InodeId& phantom : file_phantoms) phantom = known.unused_number();
+}
+
 Script::Script(ScriptHost& host,
                uint32_t change,
                std::vector<ScriptedName> names,
                InodeId directory)
     : host_(host), change_(change), names_(std::move(names)), directory_(directory) {
     for (size_t index = 0; index < names_.size(); ++index) {
-        const bool is_directory = change == FUSE_MKDIR || S_ISDIR(names_[index].type);
+        const bool is_regular =
+            change != FUSE_MKDIR && change != FUSE_OPEN && !S_ISDIR(names_[index].type);
         names_[index].phantom =
-            is_directory ? host_.known.unused_number() : host_.file_phantoms.at(index);
+            is_regular ? host_.file_phantoms.at(index) : host_.known.unused_number();
     }
 }
+
+// inotify reports the close of a FIFO like any other, but fanotify opens none for a listener (V8).
+client::Attr Script::phantom_attr(const ScriptedName& name) const {
+    if (S_ISDIR(name.type)) return blank_attr(name.phantom, S_IFDIR);
+    return blank_attr(name.phantom, change_ == FUSE_OPEN ? S_IFIFO : S_IFREG);
+}
+
+// The kernel opens a FIFO without a request.
+void Script::call_returned(int error) { has_succeeded_ |= change_ == FUSE_OPEN && error == 0; }
 
 InodeId Script::node_of(uint64_t number) const {
     return number == kFuseRoot ? host_.root : InodeId{number};
@@ -176,7 +188,8 @@ void Script::get_attributes(uint64_t unique, InodeId node) {
     if (name && node == name->phantom) return send(phantom_attr(*name));
     if (name && !S_ISDIR(name->type)) return with_attr_of_file(*name, send);
     const auto is_parent = [node](const ScriptedName& one) { return one.place.parent == node; };
-    if (!name && node != directory_ && std::ranges::none_of(names_, is_parent))
+    if (!name && node != directory_ && node != host_.root &&
+        std::ranges::none_of(names_, is_parent))
         return send(Status(Errc::perm));
     send(attr_from_memory(node, S_IFDIR));
 }

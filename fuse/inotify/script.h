@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Script: answers the requests of one replay (docs/design/INOTIFY.md, V2 to V4, V6 and V7).
+// Script: answers the requests of one replay (docs/design/INOTIFY.md, V2 to V4 and V6 to V8).
 //
 // It shows the kernel the names as they were before a change, and then says that the change is
 // done. All its timeouts are zero, so no program uses these answers. Its only way to the cluster
@@ -22,15 +22,19 @@ struct ScriptHost {
     InodeId root;
     std::optional<client::Attr> root_attr = {};  // as the kernel was told last
     std::map<InodeId, bool> has_returned = {};   // a program has found a node that was gone
-    // All files share these, so the kernel can keep a name from one replay to the next instead of
-    // looking it up twice. A rename needs two: between names of one node it does nothing.
+    // Consecutive replays of one file share these, so the kernel can keep a name instead of looking
+    // it up twice. A rename needs two: between names of one node it does nothing.
     std::array<InodeId, 2> file_phantoms = {known.unused_number(), known.unused_number()};
+    InodeId subject = {};
     std::function<bool(uint64_t unique, int error, View body)> reply = {};
     // Errc::timedout after so long.
     std::function<void(InodeId, Nanos, client::Done<client::Attr>)> getattr = {};
     // The kernel is to ignore the attributes in the replies that it is waiting for.
     std::function<void(InodeId)> void_attributes = {};
     std::function<void(const client::Attr&)> count_lookup = {};
+
+    // The next replays are of this inode. The handle in an event must not lead to another (V8).
+    void turn_to(InodeId next);
 };
 
 struct ScriptedName {
@@ -58,6 +62,7 @@ public:
            InodeId directory = {});
 
     void answer(View request);
+    void call_returned(int error);
 
     const std::vector<ScriptedName>& names() const { return names_; }
     bool has_succeeded() const { return has_succeeded_; }
@@ -72,6 +77,7 @@ private:
     const ScriptedName* name_of(InodeId node) const;
     InodeId displaced_by(const ScriptedName& name) const;
     bool has_returned(const ScriptedName& name) const;
+    client::Attr phantom_attr(const ScriptedName& name) const;
     client::Attr attr_from_memory(InodeId node, uint32_t type);
     void with_attr_of_file(const ScriptedName& name, const client::Done<client::Attr>& done);
     void look_up(uint64_t unique, const Place& place);

@@ -271,14 +271,28 @@ TEST_CASE("V7: if the cluster is slow, the kernel keeps a file's attributes") {
     CHECK(modify.has_timed_out());
 }
 
-TEST_CASE("files share their phantoms, but directories and the names of a rename do not") {
+TEST_CASE("V8: only the replays of one file share a phantom, and none of them opens it") {
     ScriptedKernel kernel;
     const auto phantom = [&](uint32_t change, uint32_t type) {
         return Script(kernel.host, change, {{{kParent, "f"}, type}}).names()[0].phantom;
     };
     const InodeId file = phantom(FUSE_MKNOD, 0);
     CHECK(phantom(FUSE_SETATTR, S_IFREG) == file);
-    CHECK(phantom(FUSE_OPEN, S_IFREG) == file);
+    kernel.host.turn_to(kFile);
+    const InodeId next = phantom(FUSE_MKNOD, 0);
+    CHECK(next != file);
+    kernel.host.turn_to(kFile);
+    CHECK(phantom(FUSE_SETATTR, S_IFREG) == next);
+
+    Script close(kernel.host, FUSE_OPEN, {{{kParent, "f"}, S_IFREG}});
+    REQUIRE(kernel.look_up(close, "f") == 0);
+    CHECK(S_ISFIFO(kernel.reply<fuse_entry_out>().attr.mode));
+    CHECK(close.names()[0].phantom != next);
+    close.call_returned(ESTALE);
+    CHECK_FALSE(close.has_succeeded());
+    close.call_returned(0);
+    CHECK(close.has_succeeded());
+
     CHECK(phantom(FUSE_MKDIR, 0) != phantom(FUSE_MKDIR, 0));
     CHECK(phantom(FUSE_RMDIR, S_IFDIR) != phantom(FUSE_RMDIR, S_IFDIR));
     const Script move(
