@@ -19,6 +19,14 @@ void open_directory(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
     });
 }
 
+// A directory that the kernel has is not reported as new any more (V3 in docs/design/INOTIFY.md).
+// So on a watching mount, a listing only refreshes those that it has.
+bool tells_attributes(Session& s, const client::Attr& attr, const Place& place) {
+    const KnownNodes& known = s.known_nodes();
+    if (s.events() && S_ISDIR(attr.mode) && known.at(place) != attr.ino) return false;
+    return !known.is_elsewhere(attr, place);
+}
+
 // Entries as the kernel wants them, as many as fit; the client may have returned a few too many.
 Bytes packed(fuse_req_t req, InodeId dir, const client::DirPage& page, size_t size, bool plus) {
     KnownNodes& known = session_of(req).known_nodes();
@@ -32,7 +40,7 @@ Bytes packed(fuse_req_t req, InodeId dir, const client::DirPage& page, size_t si
         const uint64_t shown = session_of(req).vfs().shown_number(entry.ino).value;
         fuse_entry_param param = {};  // ino 0: the kernel learns no attributes from this entry
         if (plus) {
-            if (entry.attr && !known.is_elsewhere(*entry.attr, {dir, entry.name})) {
+            if (entry.attr && tells_attributes(session_of(req), *entry.attr, {dir, entry.name})) {
                 param = to_entry(*entry.attr);
                 param.generation = known.generation(entry.attr->ino);
             } else {
