@@ -291,10 +291,17 @@ void ChangeRecorder::record_names(const std::vector<NameEdit>& names) {
             ++i;
             continue;
         }
-        for (const auto& [kind, target] : {std::pair(ChangeKind::removed, edit.before),
-                                           std::pair(ChangeKind::added, edit.after)}) {
-            if (!target.ino) continue;
-            ChangeRow row = row_of(kind, edit, target);
+        if (edit.before.ino) {
+            ChangeRow row = row_of(ChangeKind::removed, edit, edit.before);
+            if (edit.after.ino && edit.before.type != DT_DIR && edit.after.type != DT_DIR &&
+                t_.format().has(Feature::replaced_names)) {
+                row.replaced = row.ino;
+                row.replaced_type = row.type;
+            }
+            append(row);
+        }
+        if (edit.after.ino) {
+            ChangeRow row = row_of(ChangeKind::added, edit, edit.after);
             append(row);
         }
     }

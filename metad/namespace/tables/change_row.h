@@ -38,7 +38,7 @@ struct ChangeRow {
     uint32_t type = 0;
     std::optional<ChangePlace> place = {};
     std::optional<ChangePlace> old_place = {};
-    InodeId replaced = {};
+    InodeId replaced = {};  // format 5: also `ino` itself, of a removal whose name is added next
     uint32_t replaced_type = 0;
     bool is_exchange = false;
     ChangeAuthor author = {};

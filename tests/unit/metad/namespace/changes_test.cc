@@ -104,7 +104,7 @@ TEST_CASE_FIXTURE(LoggedChanges,
     put.mode = S_IFREG | 0644;
     put.data = put.label = {1};
     REQUIRE(mutate(put).errc == 0);
-    CHECK(news() == "removed /object, added /object, closed /object");
+    CHECK(news() == "removed /object replaced, added /object, closed /object");
 }
 
 TEST_CASE_FIXTURE(LoggedChanges, "change log: a failed or repeated request adds no record") {
@@ -346,7 +346,7 @@ TEST_CASE_FIXTURE(LoggedChanges, "change log: too many interrupted overwrites gi
     CHECK(sm->overwritten_files({}, 1).empty());
 }
 
-TEST_CASE("change log: format 4 merges no hard links and records no interrupted overwrite") {
+TEST_CASE("change log: format 4 has no merged links, interrupted overwrites or replacements") {
     for (const uint32_t format : {4U, 5U}) {
         CAPTURE(format);
         Machine machine;
@@ -367,6 +367,16 @@ TEST_CASE("change log: format 4 merges no hard links and records no interrupted 
         const ChangeCursor announced = machine.sm->change_log_end();
         machine.end(machine.as);
         CHECK(machine.sm->read_changes({.after = announced}).rows.size() == (format == 4 ? 0 : 2));
+
+        wire::ChangeEntryT put;
+        put.parent = kRoot;
+        put.name = "g";
+        put.mode = S_IFREG | 0644;
+        machine.as = machine.session();
+        const ChangeCursor before = machine.sm->change_log_end();
+        REQUIRE(machine.mutate(put).errc == 0);
+        CHECK(machine.sm->read_changes({.after = before}).rows.at(0).replaced ==
+              InodeId{format == 4 ? 0 : f});
     }
 }
 
