@@ -109,7 +109,7 @@ void ask_leader_for_user(Loop& loop,
                          const ControlRequest& request,
                          const ApiDone& done) {
     if (vfs.is_snapshot_mount() || client::ViewNumbers::is_view(request.directory))
-        return done(api_error(400, "bad_request", "a snapshot has no trash and no quota"));
+        return done(api_error(400, "bad_request", "this command does not work in a snapshot"));
     client::MetaClient& meta = vfs.parts().meta();
     if (!meta.ready()) return done(no_leader_for_user());
     const Task send = with_deadline(loop, kUserPatience, [=, &meta](bool in_time) {

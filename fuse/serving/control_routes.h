@@ -23,7 +23,7 @@ void show_activity(Loop& loop,
                    const ControlRequest& request,
                    const ApiDone& done);
 ApiAnswer read_operations(Loop& loop, Activity& activity, const ControlRequest& request);
-// The trash and the quotas. The leader decides what the user may see and do.
+// The commands about files. The leader decides what the user may see and do.
 void ask_leader_for_user(Loop& loop,
                          client::Vfs& vfs,
                          const ControlRequest& request,

@@ -7,6 +7,7 @@
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/node_names.h"
 #include "metad/admin/routes/replica_classes.h"
+#include "metad/admin/routes/user_scope.h"
 #include "metad/chunks/configs/copy_checks.h"
 #include "metad/chunks/repair/shard_keeper.h"
 
@@ -96,6 +97,64 @@ Json judge_copies(const ChunkRow& row, const std::vector<ApiAnswer>& answers) {
     return copies;
 }
 
+void describe_file(Office& at,
+                   const UserScope& scope,
+                   const ApiRequest& request,
+                   const ApiDone& done,
+                   InodeId ino,
+                   const std::string& name) {
+    StateMachine& state = at.leader.state;
+    LFS_OR_ANSWER(const uint64_t after, request.number("after", 0, 0, UINT32_MAX));
+    const auto attr = state.inode(ino);
+    if (!attr) return done(api_error(404, "not_found", "there is no inode " + ino.to_string()));
+    const auto first = static_cast<uint32_t>(after);
+    const auto layout = state.layout(ino, first, UINT32_MAX - first, SessionId{}, false);
+    uint32_t next = layout.next_index;
+    std::vector<Json> chunks;
+    std::vector<ChunkId> stored;
+    for (const auto& grant : layout.grants) {
+        if (chunks.size() == kChunksPerPage / 2) {
+            next = grant->index;
+            break;
+        }
+        const auto row = state.any_chunk(ChunkId{grant->chunk});
+        if (!row) continue;
+        stored.push_back(row->stripe ? row->stripe->id : row->id);
+        chunks.push_back({{"chunk_id", row->id.to_string()},
+                          {"index", grant->index},
+                          {"size", row->length},
+                          {"state", chunk_state(at.parts, *row)},
+                          {"replicas", replicas_json(at.leader, *row, "node_id")},
+                          {"epoch", row->epoch.value},
+                          {"wanted", row->stripe ? row->stripe->width() : row->wanted}});
+    }
+    Json file = {{"file_id", ino.to_string()},
+                 {"policy", state.policy_of(ino).text()},
+                 {"file_name", name},
+                 {"file_size", attr->size},
+                 {"inode", ino.to_string()},
+                 {"mode", fmt::format("{:06o}", attr->mode)},
+                 {"nlink", attr->nlink},
+                 {"allocated_bytes", attr->allocated},
+                 {"mtime_at", date_text(FileTime(attr->mtime).ns())},
+                 {"path", name},
+                 {"size", attr->size},
+                 {"allocated", attr->allocated},
+                 {"mtime_ns", FileTime(attr->mtime).ns()},
+                 {"inline", attr->is_inline},
+                 {"incomplete", at.jobs.incomplete.is_incomplete(ino)},
+                 {"lost_data", at.jobs.incomplete.is_marked(ino)},
+                 {"chunks", chunks},
+                 {"next", next == 0 ? Json() : Json(std::to_string(next))}};
+    // A user's mount may map these IDs, and stat(2) does not tell what others have open.
+    if (!scope.user) {
+        file.merge({{"uid", attr->uid},
+                    {"gid", attr->gid},
+                    {"open", at.leader.clients.leases.is_open(ino)}});
+    }
+    answer_with_classes(at, file, stored, done);
+}
+
 }  // namespace
 
 // A page may be shorter than `limit`, even empty: only `next` says whether more follow.
@@ -176,55 +235,19 @@ void repair_chunk(Office& at, const ApiRequest& request, const ApiDone& done) {
 
 void show_file(Office& at, const ApiRequest& request, const ApiDone& done) {
     StateMachine& state = at.leader.state;
-    LFS_OR_ANSWER(const uint64_t after, request.number("after", 0, 0, UINT32_MAX));
-    const std::string path = request.arguments["path"].text();
     LFS_OR_ANSWER(const InodeId ino, inode_of(state, request));
-    const auto attr = state.inode(ino);
-    if (!attr) return done(api_error(404, "not_found", "there is no inode " + ino.to_string()));
-    const auto first = static_cast<uint32_t>(after);
-    const auto layout = state.layout(ino, first, UINT32_MAX - first, SessionId{}, false);
-    uint32_t next = layout.next_index;
-    std::vector<Json> chunks;
-    std::vector<ChunkId> stored;
-    for (const auto& grant : layout.grants) {
-        if (chunks.size() == kChunksPerPage / 2) {
-            next = grant->index;
-            break;
-        }
-        const auto row = state.any_chunk(ChunkId{grant->chunk});
-        if (!row) continue;
-        stored.push_back(row->stripe ? row->stripe->id : row->id);
-        chunks.push_back({{"chunk_id", row->id.to_string()},
-                          {"index", grant->index},
-                          {"size", row->length},
-                          {"state", chunk_state(at.parts, *row)},
-                          {"replicas", replicas_json(at.leader, *row, "node_id")},
-                          {"epoch", row->epoch.value},
-                          {"wanted", row->stripe ? row->stripe->width() : row->wanted}});
-    }
-    const std::string name = path.empty() ? Paths(state, 400).called(ino) : path;
-    const Json file = {{"file_id", ino.to_string()},
-                       {"policy", state.policy_of(ino).text()},
-                       {"file_name", name},
-                       {"file_size", attr->size},
-                       {"inode", ino.to_string()},
-                       {"mode", fmt::format("{:06o}", attr->mode)},
-                       {"nlink", attr->nlink},
-                       {"uid", attr->uid},
-                       {"gid", attr->gid},
-                       {"allocated_bytes", attr->allocated},
-                       {"mtime_at", date_text(FileTime(attr->mtime).ns())},
-                       {"path", name},
-                       {"size", attr->size},
-                       {"allocated", attr->allocated},
-                       {"mtime_ns", FileTime(attr->mtime).ns()},
-                       {"inline", attr->is_inline},
-                       {"incomplete", at.jobs.incomplete.is_incomplete(ino)},
-                       {"lost_data", at.jobs.incomplete.is_marked(ino)},
-                       {"open", at.leader.clients.leases.is_open(ino)},
-                       {"chunks", chunks},
-                       {"next", next == 0 ? Json() : Json(std::to_string(next))}};
-    answer_with_classes(at, file, stored, done);
+    const std::string path = request.arguments["path"].text();
+    describe_file(at, {}, request, done, ino, path.empty() ? Paths(state, 400).called(ino) : path);
+}
+
+// Never by inode, which would pass over the permissions of the directories.
+void show_file_in(Office& at,
+                  const UserScope& scope,
+                  const ApiRequest& request,
+                  const ApiDone& done) {
+    with_path_in(at, scope, request, done, [=, &at](InodeId ino, const std::string& path) {
+        describe_file(at, scope, request, done, ino, path);
+    });
 }
 
 }  // namespace lumeofs::metad

@@ -14,8 +14,8 @@ constexpr int kSmallFilePagesPerStep = 8;
 
 class SmallFileCount {
 public:
-    SmallFileCount(Leader& leader, InodeId top)
-        : state_(leader.state), limit_(leader.settings.coded_min_bytes) {
+    SmallFileCount(Leader& leader, UserScope scope, InodeId top)
+        : state_(leader.state), scope_(std::move(scope)), limit_(leader.settings.coded_min_bytes) {
         if (const auto attr = state_.inode(top)) add(*attr, true, &total_);
     }
 
@@ -62,6 +62,7 @@ private:
         const Directory dir = total_.directories.back();
         Tally page;
         const auto read = [&] {
+            if (!scope_.may(state_, dir.ino, kMayRead | kMayExecute)) return;
             const TreeView tree(state_, wire::kLiveView);
             const wire::MetaReplyT listed = tree.page(dir.ino, dir.cookie);
             if (!listed.at_end && !listed.entries.empty())
@@ -84,14 +85,18 @@ private:
     }
 
     StateMachine& state_;
+    const UserScope scope_;
     const uint64_t limit_;
     Tally total_;
 };
 
 }  // namespace
 
-void count_small_files(Leader& leader, InodeId top, const std::function<void(Json)>& done) {
-    const auto count = std::make_shared<SmallFileCount>(leader, top);
+void count_small_files(Leader& leader,
+                       const UserScope& scope,
+                       InodeId top,
+                       const std::function<void(Json)>& done) {
+    const auto count = std::make_shared<SmallFileCount>(leader, scope, top);
     scan_in_steps(
         leader,
         [count](const Task& retry) { return count->step(retry); },

@@ -68,8 +68,8 @@ std::string policy_remark(const Leader& leader, const Policy& policy) {
         servers);
 }
 
-Json policy_json(Office& at, InodeId ino, const std::string& path) {
-    const Policy policy = at.leader.state.policy_of(ino);
+// How far the cluster has carried a policy out, over the files of all users.
+Json policy_progress(Office& at, const Policy& policy) {
     std::vector<Json> waiting;
     for (const auto& [what, chunks] : at.parts.planner.waiting()) {
         if (policy.is_coded() || (policy.has_cold_stage() && what == Planner::kCold))
@@ -81,15 +81,22 @@ Json policy_json(Office& at, InodeId ino, const std::string& path) {
     }
     Facts facts;
     gather_classes(at.parts, &facts);
-    return {{"path", path},
-            {"class", Json::unless_empty(policy.hot_class.text())},
-            {"cold_class", Json::unless_empty(policy.cold_class.text())},
-            {"moves", facts.policy_moves.json()},
-            {"policy", policy.text()},
-            {"inherited", !at.leader.state.rule(ino).policy},
-            {"cold_seconds", policy.has_cold_stage() ? Json(policy.cold / kSecond) : Json()},
+    return {{"moves", facts.policy_moves.json()},
             {"remark", Json::unless_empty(policy_remark(at.leader, policy))},
             {"waiting", waiting}};
+}
+
+Json policy_json(Office& at, const UserScope& scope, InodeId ino, const std::string& path) {
+    const Policy policy = at.leader.state.policy_of(ino);
+    Json all = {{"path", path},
+                {"class", Json::unless_empty(policy.hot_class.text())},
+                {"cold_class", Json::unless_empty(policy.cold_class.text())},
+                {"policy", policy.text()},
+                {"inherited", !at.leader.state.rule(ino).policy},
+                {"cold_seconds", policy.has_cold_stage() ? Json(policy.cold / kSecond) : Json()},
+                {"too_small", Json()}};
+    if (!scope.user) all.merge(policy_progress(at, policy));
+    return all;
 }
 
 // `prefix`: of the xattrs that hold the limits.
@@ -174,20 +181,25 @@ void list_trash_times(Office& at, const ApiRequest& request, const ApiDone& done
 }
 
 void show_or_set_policy(Office& at, const ApiRequest& request, const ApiDone& done) {
-    Settings settings;
-    if (request.method == "PUT")
-        settings = {{std::string(kPolicyName), request.arguments["policy"].text()}};
-    if (request.method == "DELETE") settings = {{std::string(kPolicyName), Json()}};
+    if (request.method == "GET") return show_policy_in(at, {}, request, done);
+    const Json value = request.method == "PUT" ? Json(request.arguments["policy"].text()) : Json();
+    const Settings settings = {{std::string(kPolicyName), value}};
     with_path(at, request, done, [=, &at](InodeId ino, const std::string& path) {
         set_rules(at, ino, path, settings, done, [=, &at] {
-            const auto answer = [done, policy = policy_json(at, ino, path)](const Json& small) {
-                Json all = policy;
-                all.set("too_small", small);
-                done({200, all});
-            };
-            const bool counts =
-                request.method == "GET" && at.leader.state.policy_of(ino).is_coded();
-            counts ? count_small_files(at.leader, ino, answer) : answer(Json());
+            done({200, policy_json(at, {}, ino, path)});
+        });
+    });
+}
+
+void show_policy_in(Office& at,
+                    const UserScope& scope,
+                    const ApiRequest& request,
+                    const ApiDone& done) {
+    with_path_in(at, scope, request, done, [=, &at](InodeId ino, const std::string& path) {
+        const Json policy = policy_json(at, scope, ino, path);
+        if (!at.leader.state.policy_of(ino).is_coded()) return done({200, policy});
+        count_small_files(at.leader, scope, ino, [=](const Json& small) {
+            done({200, Json(policy).set("too_small", small)});
         });
     });
 }

@@ -146,6 +146,8 @@ void answer_user(Office& at, const ApiRequest& outer, const ApiDone& done) {
     if (route == "GET /dirstat") return show_sums_in(at, scope, request, done);
     if (route == "GET /dirstat/largest") return find_largest_in(at, scope, request, done);
     if (route == "GET /snapshots/versions") return list_versions_in(at, scope, request, done);
+    if (route == "GET /policy") return show_policy_in(at, scope, request, done);
+    if (route == "GET /file") return show_file_in(at, scope, request, done);
     if (restores)
         return restore_trash_in(at, scope, request, with_restore_log(at, scope, outer, done));
     if (route != "GET /quotas")

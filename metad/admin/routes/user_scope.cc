@@ -45,6 +45,20 @@ std::optional<TrashRow> UserScope::last_trashed(StateMachine& state,
     return user ? state.last_trashed_of(user->uid, dir, name) : state.last_trashed(dir, name);
 }
 
+void with_path_in(Office& at,
+                  const UserScope& scope,
+                  const ApiRequest& request,
+                  const ApiDone& done,
+                  const Found& then) {
+    if (!scope.user) return with_path(at, request, done, then);
+    LFS_OR_ANSWER(const auto names, names_in(request, "path"));
+    const Task look = [=, &at] {
+        LFS_OR_ANSWER(const InodeId ino, scope.find(at.leader.state, names));
+        then(ino, scope.path(names));
+    };
+    after_logs(at, names, look, scope.root);
+}
+
 void with_directory_in(Office& at,
                        const UserScope& scope,
                        const ApiRequest& request,
@@ -57,13 +71,7 @@ void with_directory_in(Office& at,
             return done(api_error(Status(Errc::acces, path + ": permission denied")));
         then(ino, path);
     };
-    if (!scope.user) return with_path(at, request, done, check);
-    LFS_OR_ANSWER(const auto names, names_in(request, "path"));
-    const Task look = [=, &at] {
-        LFS_OR_ANSWER(const InodeId ino, scope.find(at.leader.state, names));
-        check(ino, scope.path(names));
-    };
-    after_logs(at, names, look, scope.root);
+    with_path_in(at, scope, request, done, check);
 }
 
 TrashFilter::TrashFilter(StateMachine& state,

@@ -41,15 +41,22 @@ private:
     std::map<InodeId, bool> reached_, listed_;
 };
 
-// As with_path(), for a directory that the scope may list.
+// As with_path(), for a path that the scope may reach, as stat(2) requires.
+void with_path_in(Office& at,
+                  const UserScope& scope,
+                  const ApiRequest& request,
+                  const ApiDone& done,
+                  const Found& then);
+// The same, for a directory that it may list.
 void with_directory_in(Office& at,
                        const UserScope& scope,
                        const ApiRequest& request,
                        const ApiDone& done,
                        const Found& then);
 
-// trash.cc, trees.cc, largest_directories.cc, file_versions.cc
+// trash.cc, trees.cc, chunks.cc, largest_directories.cc, file_versions.cc
 using AskInScope = void(Office&, const UserScope&, const ApiRequest&, const ApiDone&);
 AskInScope list_trash_in, restore_trash_in, show_sums_in, find_largest_in, list_versions_in;
+AskInScope show_policy_in, show_file_in;
 
 }  // namespace lumeofs::metad
