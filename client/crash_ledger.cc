@@ -338,6 +338,12 @@ void CrashLedger::opened(HandleId id) {
     note_pages(file->ino);
 }
 
+void CrashLedger::add_flags(HandleId id, uint32_t flags) {
+    const auto found = handles_.find(id);
+    if (found != handles_.end() && found->second.first != 0)
+        records_[found->second.first].values[kHandleFlags] |= flags;
+}
+
 void CrashLedger::closed(HandleId id) {
     const auto gone = handles_.extract(id);
     if (!gone) return;

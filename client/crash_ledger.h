@@ -71,6 +71,7 @@ public:
 
     // --- before the answer to a request
     void opened(HandleId id);
+    void add_flags(HandleId id, uint32_t flags);  // of OpenMode
     void closed(HandleId id);
     void used(InodeId ino);  // it was read, changed, synced or closed
     void locks_changed(InodeId ino);

@@ -478,6 +478,7 @@ void Vfs::copy_file_range(Caller caller,
     done = mount_->tracker.track<uint64_t>(caller, "copy_file_range", target->ino, std::move(done));
     caller.request = 0;  // it can simply run again
     CopyJob job{source, from_offset, target, to_offset, length};
+    job.only_shares = (target->flags & OpenMode::kOnlyShares) != 0;
     const auto copy = [=, this] { mount_->copier.copy(caller, job, done); };
     mount_->lost_locks.after_late_close(caller.pid, copy);
 }

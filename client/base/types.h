@@ -219,6 +219,8 @@ struct OpenMode {
     static constexpr uint32_t kInternal = 1U << 30;
     // Also opens a file that has InodeFlags::kDataPending. One such file must not stop a mirror.
     static constexpr uint32_t kAsStored = 1U << 29;
+    // copy_file_range into this handle ends at the first byte that it cannot share.
+    static constexpr uint32_t kOnlyShares = 1U << 28;
 };
 // Files opened so are read and written past the kernel's pages; see Opened.
 inline bool opens_direct(uint32_t flags) {

@@ -12,6 +12,7 @@
 #include "common/base/text.h"
 #include "fuse/callers/callers.h"
 #include "fuse/ops/cache.h"
+#include "fuse/ops/clones.h"
 #include "fuse/serving/control_channel.h"
 
 namespace lumeofs::fusefs {
@@ -155,6 +156,8 @@ void file_flags(fuse_req_t req,
         return control_request(req, ino, info->fh, {bytes, in_bytes});
     if (command == kWarmupCommand && (ioctl_flags & FUSE_IOCTL_DIR) == 0)
         return warmup_request(req, info->fh, {bytes, in_bytes});
+    if (command == kPrepareCloneCommand && (ioctl_flags & FUSE_IOCTL_DIR) == 0)
+        return prepare_clone(req, info->fh);
     s.run_at(req, "ioctl", {ino}, [=, &s, given = Bytes(bytes, bytes + in_bytes)](RequestPtr r) {
         auto answer = done_with<client::Attr>(r, [=](Request& q, const client::Attr& attr) {
             uint32_t flags = attr.flags & InodeFlags::kOfChattr;
