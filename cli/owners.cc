@@ -7,6 +7,7 @@
 #include <map>
 
 #include "cli/format.h"
+#include "common/base/text.h"
 
 namespace lumeofs::cli {
 
@@ -28,6 +29,25 @@ std::string user_name(const Json& uid) {
     if (const passwd* user = is_new ? getpwuid(static_cast<uid_t>(uid.number())) : nullptr)
         name->second = user->pw_name;
     return name->second;
+}
+
+std::string owner_name(uint32_t id, bool is_user) {
+    if (const passwd* user = is_user ? getpwuid(id) : nullptr) return user->pw_name;
+    const group* members = is_user ? nullptr : getgrgid(id);
+    return members != nullptr ? members->gr_name : "";
+}
+
+std::string with_quota_owner(const Json& code, std::string text) {
+    constexpr std::string_view kLead = "the quota of ";
+    const size_t at = text.find(kLead);
+    if (code.text() != "QUOTA_FULL" || at == text.npos) return text;
+    std::string_view rest = std::string_view(text).substr(at + kLead.size());
+    const std::string_view kind = take_until(rest, ' '), number = take_until(rest, ' ');
+    const uint64_t id = parse_number(number).value_or(UINT64_MAX);
+    if ((kind != "user" && kind != "group") || id > UINT32_MAX) return text;
+    const std::string name = owner_name(static_cast<uint32_t>(id), kind == "user");
+    if (name.empty()) return text;
+    return text.insert(at + kLead.size() + kind.size() + 1 + number.size(), " (" + name + ")");
 }
 
 Result<Ownership> parse_ownership(const std::string& text) {

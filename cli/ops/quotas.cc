@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Quotas of directories, users and groups, and the usage report.
 // The cluster knows only IDs; names are those of the host that runs the command.
-#include <grp.h>
-#include <pwd.h>
-
 #include <algorithm>
 
 #include "cli/ops/ops.h"
@@ -28,12 +25,7 @@ std::string owner_quotas_text(const Json& items) {
 Json with_owner_name(Json quota) {
     if (quota["id"].is_null()) return quota.set("name", "(default)");
     const auto id = static_cast<uint32_t>(quota["id"].number());
-    const passwd* user = quota["kind"].text() == "user" ? getpwuid(id) : nullptr;
-    const group* members = quota["kind"].text() == "group" ? getgrgid(id) : nullptr;
-    return quota.set("name",
-                     user      ? Json(user->pw_name)
-                     : members ? Json(members->gr_name)
-                               : Json());
+    return quota.set("name", Json::unless_empty(owner_name(id, quota["kind"].text() == "user")));
 }
 
 std::vector<Json> with_owner_names(const Json& items) {

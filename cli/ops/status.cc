@@ -7,6 +7,7 @@
 #include "cli/encryption.h"
 #include "cli/health_changes.h"
 #include "cli/ops/ops.h"
+#include "cli/owners.h"
 #include "cli/process.h"
 #include "common/admin/problem_table.h"
 
@@ -143,7 +144,8 @@ int tell_nagios(const ApiAnswer& answer) {
                       : health == "degraded" ? 1
                                              : 2;
     std::string line = answer.is_ok() ? health : answer.error_text();
-    for (const Json& one : answer.json["problems"].items()) line += "; " + one["title"].text();
+    for (const Json& one : answer.json["problems"].items())
+        line += "; " + with_quota_owner(one["code"], one["title"].text());
     print(format("LUMEOFS {} - {}\n", kLevels[level], printable(line)));
     return level;
 }
@@ -184,7 +186,7 @@ std::string problems_text(const Json& problems) {
         text += format("{} {}  {}\n",
                        muted || one["severity"].text() == "info" ? '-' : '!',
                        code,
-                       printable(one["title"].text()));
+                       printable(with_quota_owner(one["code"], one["title"].text())));
         if (muted) {
             text += wrapped("muted", "until " + one["muted_until_at"].text());
             continue;
@@ -278,6 +280,7 @@ int show_events(Call& call) {
     return call.tell(good != answers.end() ? *good : call.ask(request), [](const Json& list) {
         std::vector<Json> events = list["items"].items();
         std::ranges::reverse(events);
+        for (Json& one : events) one.set("text", with_quota_owner(one["code"], one["text"].text()));
         return table_text(events, "AT=at CODE=code WHAT=text");
     });
 }
