@@ -15,6 +15,7 @@
 #include "cli/path_arguments.h"
 #include "cli/transfer.h"
 #include "common/base/cluster_id.h"
+#include "common/base/words.h"
 
 namespace lumeofs::cli {
 namespace {
@@ -132,6 +133,16 @@ Result<bool> is_mount_of_cluster(const HostMount& mount, Call& call) {
 }
 
 }  // namespace
+
+bool names_mount(const std::string& whose) {
+    if (whose.contains('/') || whose == "." || whose == "..") return true;
+    if (whose.empty() || whose == "metad" || parse_node_name(whose)) return false;
+    std::error_code error;
+    const std::string path = std::filesystem::absolute(whose, error);
+    const std::vector<HostMount> table = read_mount_table();
+    const HostMount* mount = error ? nullptr : lumeofs_mount_at(table, path);
+    return mount != nullptr && mount->point == path;
+}
 
 bool names_a_metad_of(const Source& source, const Call& call) {
     return std::ranges::find_first_of(source.metads, call.metads()) != source.metads.end();

@@ -16,6 +16,8 @@
 
 namespace lumeofs::cli {
 
+// Whether the operand WHOSE is a path, and not a node. It accesses no file system.
+bool names_mount(const std::string& whose);
 bool names_a_metad_of(const Source& source, const Call& call);
 // Chooses the servers and the key of the cluster that is mounted.
 Result<Arguments> with_cluster_of(const HostMount& mount, Arguments typed);

@@ -6,6 +6,7 @@
 
 #include "cli/arguments.h"
 #include "cli/encryption.h"
+#include "cli/host_paths.h"
 #include "cli/own_files.h"
 #include "cli/path_arguments.h"
 #include "cli/path_meanings.h"

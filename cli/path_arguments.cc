@@ -87,8 +87,6 @@ bool creates_path(const Arguments& typed, const std::string& key) {
 
 bool names_cluster(const Arguments& typed) { return !omits_all(typed, {"metads", "dir"}); }
 
-bool names_mount(const std::string& whose) { return whose.contains('/') || whose == "."; }
-
 std::string volume_name(const std::string& named) {
     return named.empty() ? std::string(kDefaultVolume) : named;
 }

@@ -30,7 +30,6 @@ bool names_trash_entries(const Arguments& typed);
 bool acts_on_links(const Arguments& typed);  // instead of following the last name
 bool creates_path(const Arguments& typed, const std::string& key);
 bool names_cluster(const Arguments& typed);
-bool names_mount(const std::string& whose);  // the operand WHOSE, and not a node
 
 std::string volume_name(const std::string& named);  // "" is the default volume
 HostPath without_final_slash(const HostPath& path);

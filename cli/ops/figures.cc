@@ -9,8 +9,8 @@
 #include <filesystem>
 #include <map>
 #include <utility>
+#include "cli/host_paths.h"
 #include "cli/ops/ops.h"
-#include "cli/path_arguments.h"
 #include "cli/process.h"
 #include "common/env/daemon.h"
 #include "common/env/mount_table.h"
