@@ -152,7 +152,7 @@ constexpr Word kWords[] = {
     {"--metad", "Run only a metadata server, without a chunk server"},
     {"--metads=LIST", "Metadata servers: HOST:PORT,HOST:PORT… (default: $LUMEOFS_METADS)"},
     {"--metads=N", "Number of metadata servers: 1, 3 or 5 (default: 3)"},
-    {"--mine", "Only your own, through the mount (the default if you lack a key)"},
+    {"--mine", "Act as your own user, through the mount (the default if you lack a key)"},
     {"--mirror", "Token for a mirror site, which can read, fence and replace the whole volume"},
     {"--resync", "Compare all files with the primary site; needs no common snapshot"},
     {"--mount=DIR", "Mount point (default: mnt in the cluster's directory)"},

@@ -40,7 +40,8 @@ struct StoredFile {
     DataSource source;
     // Called only if the tree can change the attributes of this file before it has a name.
     std::function<void(const TreeEntry&)> before_naming;
-    bool is_alone = true;  // no other file is being stored
+    bool is_alone = true;     // no other file is being stored
+    std::string origin = {};  // the path of the source in its own tree
 };
 
 class FileTree {
@@ -73,7 +74,11 @@ public:
     virtual Status remove_acls(const TreeEntry& entry) = 0;
 };
 
-std::unique_ptr<FileTree> local_tree();
+// Creates the file `path` with the contents of `origin`, another file of this host.
+using FileCopier =
+    std::function<Status(const std::string& origin, const std::string& path, uint32_t mode)>;
+// With `copier`, it stores files by that alone, and so must have no older ones.
+std::unique_ptr<FileTree> local_tree(FileCopier copier = {});
 std::unique_ptr<FileTree> cluster_tree(client::RemoteFs& fs);
 
 std::string below(const std::string& directory, const std::string& name);

@@ -10,109 +10,15 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstring>
 #include <filesystem>
 
 #include "cli/file_tree.h"
+#include "cli/local_file.h"
 #include "common/base/inode_flags.h"
 #include "common/env/daemon.h"
 
 namespace lumeofs::cli {
 namespace {
-
-Status system_error(int error) {
-    const auto number = static_cast<uint16_t>(error);
-    return errc_known(number) ? Status(static_cast<Errc>(number))
-                              : Status(Errc::io, std::strerror(error));
-}
-
-Status system_status(ssize_t result) { return result < 0 ? system_error(errno) : ok_status(); }
-
-struct OpenFile {
-    explicit OpenFile(int opened = -1) : fd(opened) {}
-    OpenFile(const OpenFile&) = delete;
-    OpenFile& operator=(const OpenFile&) = delete;
-    ~OpenFile() {
-        if (fd >= 0) close(fd);
-    }
-
-    // Network file systems report write errors at any close.
-    Status flush() const { return system_status(close(dup(fd))); }
-
-    int fd;
-};
-
-// A file that is discarded unless it is published. Where the file system allows, it has no name
-// until then, so that a killed program leaves nothing behind.
-class StagedFile : public OpenFile {
-public:
-    ~StagedFile() {
-        if (is_named_) unlink(name_.c_str());
-    }
-
-    Status create_beside(const std::string& path) {
-        name_ = temporary_beside(path);
-        const std::string directory = name_.substr(0, name_.rfind('/') + 1) + ".";
-        if (access("/proc/self/fd", X_OK) == 0)
-            fd = open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-        if (fd >= 0) return ok_status();
-        fd = open(name_.c_str(), O_CREAT | O_EXCL | O_RDWR | O_CLOEXEC, 0600);
-        is_named_ = fd >= 0;
-        return system_status(fd);
-    }
-
-    Status publish(const std::string& path) {
-        LFS_TRY(flush());
-        if (!is_named_) {
-            const std::string own = fmt::format("/proc/self/fd/{}", fd);
-            LFS_TRY(system_status(
-                linkat(AT_FDCWD, own.c_str(), AT_FDCWD, name_.c_str(), AT_SYMLINK_FOLLOW)));
-        }
-        is_named_ = std::rename(name_.c_str(), path.c_str()) != 0;
-        return is_named_ ? system_error(errno) : ok_status();
-    }
-
-private:
-    std::string name_;
-    bool is_named_ = false;
-};
-
-Result<uint64_t> read_descriptor(int fd, bool is_sparse, const DataSink& sink) {
-    for (off_t offset = 0;;) {
-        if (is_sparse) {
-            const off_t next = lseek(fd, offset, SEEK_DATA);
-            if (next < 0 && errno == ENXIO)
-                return static_cast<uint64_t>(std::max(offset, lseek(fd, 0, SEEK_END)));
-            offset = std::max(offset, next);
-        }
-        Buffer piece = Buffer::allocate(kTransferPiece);
-        const ssize_t count = pread(fd, piece.mutable_data(), kTransferPiece, offset);
-        LFS_TRY(system_status(count));
-        if (count == 0) return static_cast<uint64_t>(offset);
-        LFS_TRY(sink(static_cast<uint64_t>(offset), piece.slice(0, static_cast<size_t>(count))));
-        offset += count;
-    }
-}
-
-Status write_fully(int fd, View bytes) {
-    while (!bytes.empty()) {
-        const ssize_t count = write(fd, bytes.data(), bytes.size());
-        LFS_TRY(system_status(count));
-        bytes = bytes.subspan(static_cast<size_t>(count));
-    }
-    return ok_status();
-}
-
-// Into an empty file, keeping holes. Returns the size.
-Result<off_t> write_sparse(int fd, const DataSource& source) {
-    const DataSink sink = [fd](uint64_t offset, const Buffer& data) {
-        LFS_TRY(system_status(lseek(fd, static_cast<off_t>(offset), SEEK_SET)));
-        return write_fully(fd, data.view());
-    };
-    LFS_ASSIGN(const uint64_t size, source(sink));
-    LFS_TRY(system_status(ftruncate(fd, static_cast<off_t>(size))));
-    return static_cast<off_t>(size);
-}
 
 // Without seeking; holes become zeros.
 Status write_stream(int fd, const DataSource& source) {
@@ -149,6 +55,8 @@ FileTime file_time_of(const timespec& time) {
 
 class LocalTree final : public FileTree {
 public:
+    explicit LocalTree(FileCopier copier) : copier_(std::move(copier)) {}
+
     Result<TreeEntry> find(const TreePath& place, bool follow) override {
         struct stat info = {};
         LFS_TRY(system_status((follow ? stat : lstat)(place.path.c_str(), &info)));
@@ -216,6 +124,7 @@ public:
     // Where names ignore case, another entry of the source may have taken the name meanwhile.
     Status store(const TreePath& place, const StoredFile& file) override {
         const std::string& path = place.path;
+        if (copier_) return copier_(file.origin, path, file.like.mode & 0777);
         const bool follows = file.target == StoredFile::Target::unknown;
         const Result<TreeEntry> old = find(place, false),
                                 target = follows ? find(place, true) : old;
@@ -312,11 +221,15 @@ private:
         }
         return true;
     }
+
+    const FileCopier copier_;
 };
 
 }  // namespace
 
-std::unique_ptr<FileTree> local_tree() { return std::make_unique<LocalTree>(); }
+std::unique_ptr<FileTree> local_tree(FileCopier copier) {
+    return std::make_unique<LocalTree>(std::move(copier));
+}
 
 std::string below(const std::string& directory, const std::string& name) {
     return directory.empty() || directory.back() == '/' ? directory + name : directory + "/" + name;

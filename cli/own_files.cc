@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/own_files.h"
 
+#include <sys/xattr.h>
+
 #include <algorithm>
 #include <array>
 #include <filesystem>
@@ -8,6 +10,9 @@
 #include "cli/host_paths.h"
 #include "cli/mount_channel.h"
 #include "cli/ops/ops.h"
+#include "cli/own_clone.h"
+#include "cli/transfer.h"
+#include "common/base/inode_flags.h"
 #include "common/env/mount_table.h"
 
 namespace lumeofs::cli {
@@ -34,17 +39,29 @@ std::string default_own_path() {
     return is_in_mount || home == nullptr ? "." : home;
 }
 
+const char* path_key(const Command& command) {
+    return command.run == show_file ? "file" : "remote";
+}
+
 Result<std::shared_ptr<MountChannel>> open_own_channel(const Command& command, Json* given) {
-    const bool has_path = !(*given)["remote"].is_null();
+    const char* key = path_key(command);
+    if (command.run == show_file && parse_number((*given)[key].text()))
+        return Status(Errc::inval,
+                      "an inode number needs an administrator's key; give a path, such as ./" +
+                          (*given)[key].text());
+    const bool has_path = !(*given)[key].is_null();
     const bool of_trash =
         command.run == list_trash || command.run == restore_trash || command.run == list_versions;
-    const std::string typed = has_path ? (*given)["remote"].text() : default_own_path();
+    const std::string typed = has_path ? (*given)[key].text() : default_own_path();
     std::error_code error;
     const bool lists_directory =
         command.run == list_trash && std::filesystem::is_directory(typed, error);
     LFS_ASSIGN(const std::string path, real_host_path(typed, of_trash && !lists_directory));
     LFS_ASSIGN(auto channel, MountChannel::open(path));
-    given->set("remote", has_path || !of_trash ? path : channel->root());
+    given->set(key, has_path || !of_trash ? path : channel->root());
+    // The mount writes the file back before it answers this.
+    if (command.run == show_file)
+        getxattr(path.c_str(), std::string(kChunksName).c_str(), nullptr, 0);
     if ((*given)["to"].is_null()) return channel;
     LFS_ASSIGN(const std::string to, real_host_path((*given)["to"].text(), true));
     const std::vector<HostMount> table = read_mount_table();
@@ -61,10 +78,20 @@ bool has_key_beyond_mounts(const Arguments& typed) {
     return key && right_of(key->role) >= Right::view;
 }
 
+// A mount's key can clone, and read policies if it is a manager's.
+bool has_key_for_command(const Arguments& typed) {
+    if (has_key_beyond_mounts(typed)) return true;
+    Call call(typed.given, typed.metads);
+    if (!call.read_key().is_ok() || !call.key()) return false;
+    if (typed.command->run != show_policy) return typed.command->run == clone_file;
+    // The key is checked before the missing path.
+    return call.ask(ApiRequest{"GET", "/policy"}).status != 403;
+}
+
 // The mount may be of another cluster than the default one, and then has its own key.
 bool lacks_key(const Arguments& typed) {
     if (has_key_beyond_mounts(typed)) return false;
-    const Json named = typed.given["remote"];
+    const Json named = typed.given[path_key(*typed.command)];
     const std::string given = named.is_null() ? default_own_path() : named.text();
     const Result<std::string> real = real_host_path(given, false);
     std::error_code error;
@@ -75,29 +102,29 @@ bool lacks_key(const Arguments& typed) {
     const HostMount* mount = lumeofs_mount_at(table, path);
     if (mount == nullptr) return false;
     const Result<Arguments> directed = with_cluster_of(*mount, typed);
-    return !directed || !has_key_beyond_mounts(*directed);
+    return !directed || !has_key_for_command(*directed);
 }
 
 }  // namespace
 
 std::optional<int> run_for_own_files(const Arguments& typed) {
-    const auto runs = {
-        list_trash, restore_trash, list_quotas, show_sums, show_largest, list_versions};
-    if (std::ranges::count(runs, typed.command->run) == 0) return std::nullopt;
+    if (!std::string_view(typed.command->takes).contains("--mine")) return std::nullopt;
     const bool bypasses_mount =
         std::ranges::any_of(std::array{"metads", "dir", "key", "volume", "from_root"},
                             [&typed](const char* key) { return !typed.given[key].is_null(); });
     if (!typed.given["mine"].flag() && (bypasses_mount || !lacks_key(typed))) return std::nullopt;
-    Json given = typed.given;
-    const auto channel = open_own_channel(*typed.command, &given);
-    Call call(given, typed.metads);
+    Call as_typed(typed.given, typed.metads);
     if (bypasses_mount) {
-        return call.complain(
+        return as_typed.complain(
             api_error(400,
                       "bad_request",
                       "--mine works through a mount, without --metads, --dir, --key, --volume or "
                       "--from-root"));
     }
+    if (typed.command->run == clone_file) return clone_through_mount(as_typed);
+    Json given = typed.given;
+    const auto channel = open_own_channel(*typed.command, &given);
+    Call call(given, typed.metads);
     if (!channel) return call.complain(api_error(channel.status()));
     call.through_mount = [&channel](const ApiRequest& request) { return (*channel)->ask(request); };
     return typed.command->run(call);

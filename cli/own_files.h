@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs the commands about trash, quotas, sums and versions through a mount, as the calling user.
+// Runs the commands that have the option --mine through a mount, as the calling user.
 // Blocking; single-thread: main.
 #pragma once
 

@@ -69,11 +69,6 @@ std::string last_part(const std::string& path) {
     return name.empty() || name == ".." ? "." : name;
 }
 
-// The name of a copy of REMOTE. That of a symbolic link is its own.
-std::string name_of_copy(const Call& call) {
-    return last_part(call[call["typed_remote"].is_null() ? "remote" : "typed_remote"].text());
-}
-
 // The names are left out if the key may not list them.
 std::string snapshots_in_the_way(Call& call, const std::string& path) {
     constexpr size_t kNamed = 5;
@@ -148,6 +143,36 @@ Result<RemoteFs::Cloned> clone_directory(RemoteFs& fs,
 }
 
 }  // namespace
+
+std::string name_of_copy(const Call& call) {
+    return last_part(call[call["typed_remote"].is_null() ? "remote" : "typed_remote"].text());
+}
+
+int tell_of_clone(const Call& call, const RemoteFs::Cloned& done, const std::string& target) {
+    if (!done.snapshot_refusal.is_ok()) {
+        std::fprintf(stderr,
+                     "lumeofs: warning: %s changed while it was cloned, so the clone may be "
+                     "inconsistent (%s)\n",
+                     printable(call["remote"].text()).c_str(),
+                     printable(words_of(done.snapshot_refusal)).c_str());
+    }
+    if (done.incomplete > 0) {
+        fmt::print(stderr,
+                   "lumeofs: warning: like its source, the clone has {}; see lumeofs status\n",
+                   count_text(done.incomplete, "incomplete file"));
+    }
+    // Nothing counts the chunks. The released key chunks_shared is a size in their unit.
+    const Json answer = {{"path", target},
+                         {"incomplete_files", done.incomplete},
+                         {"bytes", done.bytes},
+                         {"chunks_shared", (done.shared + kChunkSize - 1) / kChunkSize},
+                         {"bytes_copied", done.bytes - done.shared}};
+    return call.tell({200, answer}, [&done](const Json& told) {
+        return format("{} shared, {} copied\n",
+                      count_text(done.shared, "byte"),
+                      count_text(told["bytes_copied"].number(), "byte"));
+    });
+}
 
 // As cp: what goes onto an existing directory goes into it.
 int upload(Call& call) {
@@ -258,29 +283,7 @@ int clone_file(Call& call) {
         LFS_ASSIGN(
             const RemoteFs::Cloned done,
             is_tree ? clone_directory(fs, source, remote, target) : fs.clone(remote, target));
-        if (!done.snapshot_refusal.is_ok()) {
-            std::fprintf(stderr,
-                         "lumeofs: warning: %s changed while it was cloned, so the clone may be "
-                         "inconsistent (%s)\n",
-                         printable(remote).c_str(),
-                         printable(words_of(done.snapshot_refusal)).c_str());
-        }
-        if (done.incomplete > 0) {
-            fmt::print(stderr,
-                       "lumeofs: warning: like its source, the clone has {}; see lumeofs status\n",
-                       count_text(done.incomplete, "incomplete file"));
-        }
-        // Nothing counts the chunks. The released key chunks_shared is a size in their unit.
-        const Json answer = {{"path", target},
-                             {"incomplete_files", done.incomplete},
-                             {"bytes", done.bytes},
-                             {"chunks_shared", (done.shared + kChunkSize - 1) / kChunkSize},
-                             {"bytes_copied", done.bytes - done.shared}};
-        const int status = call.tell({200, answer}, [&done](const Json& told) {
-            return format("{} shared, {} copied\n",
-                          count_text(done.shared, "byte"),
-                          count_text(told["bytes_copied"].number(), "byte"));
-        });
+        const int status = tell_of_clone(call, done, target);
         if (is_tree) summarize_change(call, "created", "a clone of " + remote, target);
         return status;
     });

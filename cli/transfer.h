@@ -7,6 +7,7 @@
 #pragma once
 
 #include "cli/call.h"
+#include "client/remote/remote_fs.h"
 
 namespace lumeofs::cli {
 
@@ -18,5 +19,11 @@ int print_file(Call& call);
 int clone_file(Call& call);
 int change_owner(Call& call);
 int remove_file(Call& call);
+
+// The name of a copy of REMOTE. That of a symbolic link is its own.
+std::string name_of_copy(const Call& call);
+int tell_of_clone(const Call& call,
+                  const client::RemoteFs::Cloned& done,
+                  const std::string& target);
 
 }  // namespace lumeofs::cli

@@ -150,13 +150,15 @@ private:
         bool is_finished = false;
         uint64_t counted = 0;
         const StoredFile file{
-            target,
-            is_single ? source.attr : as_private(source),
-            [&](const DataSink& sink) { return read_data(source, sink, &counted); },
-            [&](const TreeEntry& staged) {
-                finish(staged);
-                is_finished = true;
-            }};
+            .target = target,
+            .like = is_single ? source.attr : as_private(source),
+            .source = [&](const DataSink& sink) { return read_data(source, sink, &counted); },
+            .before_naming =
+                [&](const TreeEntry& staged) {
+                    finish(staged);
+                    is_finished = true;
+                },
+            .origin = source.path};
         LFS_TRY(is_single ? to_.store(place, file) : store_among_others(place, file));
         observer_.file_done();
         if (is_finished) return ok_status();

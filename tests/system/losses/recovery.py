@@ -18,6 +18,7 @@ def copies_are_marked():
     sh("""mkdir mnt/fewer; lumeofs policy set /fewer replica:2
           lumeofs clone /evicted/old /evicted/twin""")
     sh("lumeofs clone /evicted/new /evicted/copy", "has lost data", 1)
+    sh("lumeofs clone --mine mnt/evicted/new mnt/evicted/copy", "has lost data", 1)
     for copy in "evicted-copy", "fewer/copy":  # by the leader, and by the command
         sh(f"lumeofs clone -r /evicted /{copy}", "has 1 incomplete file")
         sh(f"cd mnt/{copy}; mv new data", FENCED, 1)
