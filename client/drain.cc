@@ -40,7 +40,7 @@ std::string Drain::step(bool passes_pages) {
     NameLog& log = mount_.known_names_.log();
     mount_.pages.hold_reads(true);
     mount_.atimes_.tell();
-    mount_.files.report_closes();
+    mount_.changes.closes().send_now();
     mount_.directories_.give_all_back();
     log.hurry(log.end());
     for (const auto& [ino, inode] : Inodes::Table(mount_.inodes_.all())) {

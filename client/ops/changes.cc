@@ -82,6 +82,7 @@ void Changes::run(const ChangePtr& change) {
             case Phase::plan: phase = choose_plan(change); break;
             case Phase::write_data: phase = write_data(change); break;
             case Phase::follow_closed_data: phase = follow_closed_data(change); break;
+            case Phase::report_closes: phase = report_closes(change); break;
             case Phase::submit: phase = submit(change); break;
             case Phase::suspended: return;
         }
@@ -153,7 +154,8 @@ Changes::Phase Changes::write_data(const ChangePtr& change) {
     const auto* rename = change->op.AsRename();
     const std::optional<LogPlan>& plan = change->plan;
     const bool is_needed =
-        link || (rename && (!plan || plan->victim || inodes_.losses().is_marked(plan->subject)));
+        link || (rename && (!plan || plan->victim || inodes_.losses().is_marked(plan->subject) ||
+                            closes_.awaits_data_of(plan->subject)));
     if (!is_needed || change->next_data_phase > Phase::write_data) return Phase::follow_closed_data;
     change->next_data_phase = Phase::follow_closed_data;
     const Task then = again(change);
@@ -181,15 +183,21 @@ Changes::Phase Changes::follow_closed_data(const ChangePtr& change) {
     const bool is_needed =
         victim ||
         (!change->plan && (change->op.AsRename() || change->op.AsUnlink() || may_end_tree()));
-    if (!is_needed || change->next_data_phase > Phase::follow_closed_data) return Phase::submit;
-    change->next_data_phase = Phase::submit;
+    if (!is_needed || change->next_data_phase > Phase::follow_closed_data)
+        return Phase::report_closes;
+    change->next_data_phase = Phase::report_closes;
     const bool is_last_name = victim && names_.attr(victim)->nlink == 1;
     const Task written = [=, this, before = inodes_.losses().counts()] {
         const Status status = inodes_.losses().check_data_since(before);
         status.is_ok() ? run(change) : change->done({status, {}});
     };
     const bool waits = acks_.wait_for_closed_data(is_last_name ? victim : InodeId{}, written);
-    return waits ? Phase::suspended : Phase::submit;
+    return waits ? Phase::suspended : Phase::report_closes;
+}
+
+Changes::Phase Changes::report_closes(const ChangePtr& change) {
+    if (!change->op.AsRename() && !change->op.AsLink()) return Phase::submit;
+    return closes_.precede(again(change)) ? Phase::submit : Phase::suspended;
 }
 
 Changes::Phase Changes::submit(const ChangePtr& change) {
@@ -265,7 +273,8 @@ void Changes::after_data(const ChangePtr& change, InodeId ino, const Task& then)
         const Status status = may.is_ok() ? flushed : may;
         status.is_ok() ? then() : change->done({status, {}});
     };
-    if (file && change->plan && change->op.AsLink() && acks_.is_new(*file))
+    if (file && change->plan && change->op.AsLink() && acks_.is_new(*file) &&
+        !closes_.awaits_data_of(ino))
         return written(Status());
     if (file && !flusher_.send_ahead(file)) return flusher_.flush(file, written);
     if (file && file->dirty()) names_.log().rest_on(ino);

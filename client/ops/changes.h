@@ -5,7 +5,7 @@
 // touches and knows that it will succeed. Everything else goes to the leader, behind the log: also
 // whatever is to fail. Both ways give the same answer.
 //
-//   check -> lease -> plan -> write_data -> follow_closed_data -> submit
+//   check -> lease -> plan -> write_data -> follow_closed_data -> report_closes -> submit
 //
 // Any wait may void the plan, so the change then begins again at `check`. It waits at most once for
 // each lease, and in each phase that concerns data. single-thread: the loop.
@@ -20,6 +20,7 @@
 #include "client/names/log_plan.h"
 #include "client/names/view_changes.h"
 #include "client/names/written_directories.h"
+#include "client/ops/close_reports.h"
 
 namespace lumeofs::client {
 
@@ -40,7 +41,8 @@ public:
           flusher_(flusher),
           lost_locks_(lost_locks),
           acks_(acks),
-          quotas_(quotas) {}
+          quotas_(quotas),
+          closes_(meta, names.log()) {}
 
     // `op` is a Make, Link, Unlink, Rename, SetAttr, SetXattr or RemoveXattr.
     template <typename T>
@@ -59,6 +61,7 @@ public:
 
     EarlyAcks& acks() const { return acks_; }
     LogQuotas& quotas() const { return quotas_; }
+    CloseReports& closes() { return closes_; }
     bool would_log(const Caller& caller, const wire::SetAttrT& op) const;
     bool logs_acls_of(const Caller& caller, InodeId ino) const {
         return may_log(caller) && directories_.logs_acls() && names_.cache().cover(ino);
@@ -82,6 +85,7 @@ private:
         plan,                // decide whether it goes into the log
         write_data,          // of the files that get a new name (N9)
         follow_closed_data,  // of all files (A4)
+        report_closes,       // under the names that the files had then
         submit,              // to the log or the leader
         suspended,           // a callback runs it again, or it is over
     };
@@ -114,6 +118,7 @@ private:
     Phase choose_plan(const ChangePtr& change);
     Phase write_data(const ChangePtr& change);
     Phase follow_closed_data(const ChangePtr& change);
+    Phase report_closes(const ChangePtr& change);
     Phase submit(const ChangePtr& change);
 
     void after_data(const ChangePtr& change,
@@ -137,6 +142,7 @@ private:
     const LostLocks& lost_locks_;
     EarlyAcks& acks_;
     LogQuotas& quotas_;
+    CloseReports closes_;
     BulkChange bulk_;
     Nanos removing_until_ = 0;  // cluster time
 };

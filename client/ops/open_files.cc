@@ -392,17 +392,17 @@ void OpenFiles::release(HandleId id) {
     if (!inode) return;
     if (!locks_.has_any(file->ino)) inode->opens.last_lock_ended();
     close_if_unused(inode);
-    closes_.released(*file);
+    changes_.closes().released(*file);
 }
 
 void OpenFiles::close_at_once() {
     lingers_ = false;
-    closes_.hurry();
+    changes_.closes().hurry();
 }
 
 void OpenFiles::stop() {
     timer_.stop();
-    closes_.stop();
+    changes_.closes().stop();
 }
 
 void OpenFiles::report_use(const wire::RecallT& question, bool has_waited) {

@@ -19,7 +19,6 @@
 #include "client/names/known_names.h"
 #include "client/ops/attributes.h"
 #include "client/ops/changes.h"
-#include "client/ops/close_reports.h"
 #include "client/ops/size_watch.h"
 #include "client/rpc/meta_client.h"
 
@@ -68,7 +67,6 @@ public:
     // It is about to be removed: the leader should not keep it as one that is open.
     void end_linger(InodeId ino);
     void tick();
-    void report_closes() { closes_.send_now(); }
     void close_at_once();  // from now on
     void stop();
 
@@ -106,7 +104,6 @@ private:
     Pages& pages_;
     const Advance& advance_;
     SizeWatch sizes_{loop_, names_, inodes_, pages_};
-    CloseReports closes_{loop_, meta_, names_.log()};
     Nanos no_batches_until_ = 0;  // the leader has refused one
     bool lingers_ = true;
     Nanos series_until_ = 0;                    // a close before then continues a series

@@ -168,6 +168,7 @@ public:
     bool responsive() const { return loop_.now() - last_heard() < kBeat + kBeat / 2; }
     Nanos lease_until() const { return session_.lease_until; }
     bool ready() const { return phase_ == Phase::ready; }
+    Loop& loop() const { return loop_; }
     bool roomy() const { return session_.roomy; }  // as the leader has said last
     bool nearly_full() const { return session_.nearly_full; }
     bool logs_changes() const { return session_.logs_changes; }      // the change log is on
