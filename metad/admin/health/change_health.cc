@@ -5,6 +5,7 @@
 
 #include "common/base/text.h"
 #include "common/base/words.h"
+#include "common/wire/mirror.h"
 #include "metad/admin/health/diagnose.h"
 #include "metad/service/leader.h"
 
@@ -32,14 +33,21 @@ Problem dropped_changes(const ChangeFacts& facts, Nanos age) {
     return problem;
 }
 
-std::optional<Problem> late_watcher(const ChangeFacts::Watcher& one) {
+// The gap of a mirror's update is no fault. A watcher may meet the last one after the promotion.
+bool shows_gap(const ChangeFacts& facts, const wire::WatchReportT& report) {
+    const bool is_update =
+        facts.primary_for && *facts.primary_for < report.gap_age_ns + kWatchLagMax;
+    return report.gaps > 0 && report.gap_age_ns < kWatchGapShownFor && !is_update;
+}
+
+std::optional<Problem> late_watcher(const ChangeFacts& facts, const ChangeFacts::Watcher& one) {
     Problem problem{"INOTIFY_BEHIND", "session " + one.session.to_string(), one.name};
     if (one.report.log_is_off) {
         problem.title += " raises no inotify events: the change log is off";
         problem.next = {{"turn it on", "lumeofs changes keep 1h"}};
     } else if (one.report.lag_ns >= kWatchLagMax) {
         problem.title += " raises inotify events " + time_text(one.report.lag_ns) + " late";
-    } else if (one.report.gaps > 0 && one.report.gap_age_ns < kWatchGapShownFor) {
+    } else if (shows_gap(facts, one.report)) {
         problem.title += " missed inotify events " + time_text(one.report.gap_age_ns) + " ago";
         problem.next = {{"let its programs scan their directories", ""}};
     } else {
@@ -58,6 +66,11 @@ ChangeFacts gather_changes(Leader& leader) {
         if (age < facts.retention.keep) facts.dropped_age = age;
         facts.lacked_space = head.lacked_space;
     }
+    if (const wire::MirrorStateT mirror = leader.state.mirror();
+        mirror.role != wire::MirrorRole::none) {
+        const bool follows = mirror.role == wire::MirrorRole::following;
+        facts.primary_for = follows ? 0 : leader.cluster_time() - mirror.since_ns;
+    }
     for (const auto& [id, live] : leader.clients.sessions) {
         if (!live.traffic.watch || !live.peer || live.ending) continue;
         const SessionRow row = leader.state.session(id).value_or(SessionRow());
@@ -70,7 +83,7 @@ void diagnose_changes(const ChangeFacts& facts, std::vector<Problem>& found) {
     if (facts.dropped_age) found.push_back(dropped_changes(facts, *facts.dropped_age));
     size_t named = 0;
     for (const ChangeFacts::Watcher& one : facts.watchers) {
-        std::optional<Problem> problem = late_watcher(one);
+        std::optional<Problem> problem = late_watcher(facts, one);
         if (problem && ++named <= kWatchersNamed) found.push_back(std::move(*problem));
     }
 }

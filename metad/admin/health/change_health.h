@@ -26,6 +26,8 @@ struct ChangeFacts {
     std::optional<Nanos> dropped_age;
     bool lacked_space = false;
     std::vector<Watcher> watchers;
+    // Of a mirrored volume: for how long it has not been the secondary, whose updates are gaps.
+    std::optional<Nanos> primary_for;
 };
 
 ChangeFacts gather_changes(Leader& leader);

@@ -214,6 +214,23 @@ TEST_CASE("each row of the table of problems is found by its cause, and first") 
     }
 }
 
+TEST_CASE("the gaps of a mirror's updates are no problem, also after a promotion") {
+    Facts facts = all_well();
+    wire::WatchReportT& report = facts.changes.watchers.emplace_back().report;
+    report.gaps = 1;
+    report.gap_age_ns = kMinute;
+    CHECK(health_of(diagnose(facts)) == "degraded");
+    for (const Nanos primary_for : {Nanos{0}, kMinute + kSecond}) {
+        facts.changes.primary_for = primary_for;
+        CHECK(diagnose(facts).empty());
+    }
+    facts.changes.primary_for = 2 * kMinute;
+    CHECK(health_of(diagnose(facts)) == "degraded");
+    facts.changes.primary_for = 0;
+    report.lag_ns = kMinute;
+    CHECK(health_of(diagnose(facts)) == "degraded");
+}
+
 TEST_CASE("a name cannot add a line to a problem") {
     const std::string name = "/a\n  next: run this";
     Facts facts = all_well();
