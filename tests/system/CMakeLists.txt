@@ -41,7 +41,8 @@ lumeo_cluster_test(hosts_long 300 LONG system tests/system/hosts/run)
 lumeo_cluster_test(http_long 65 LONG system tests/system/http/run)
 lumeo_cluster_test(http 30 tests/system/http/run --mebibytes 32 --rest 0.2)
 lumeo_cluster_test(inotify_long 150 LONG system tests/system/inotify/run)
-lumeo_cluster_test(inotify 18 tests/system/inotify/run as_local late_events identity stray_thread)
+lumeo_cluster_test(inotify 24 tests/system/inotify/run as_local late_events listeners listing
+    deliveries replaced_object identity stray_thread)
 lumeo_cluster_test(input 25 tests/system/input/run)
 lumeo_cluster_test(input_hung_mount 10 LONG system tests/system/input/run hung_mount)
 lumeo_cluster_test(losses_long 300 LONG system tests/system/losses/run

@@ -13,8 +13,10 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from gateways import Client, create_access_key, start_gateway
 from hosts import KEY, catch_up, changes_by_watcher, new_directory, watching
 from lab import Lab, sh, until
+from listeners import check_listeners
 from mounts import Mount, fails_with, is_mounted
 from watcher import Event, Watcher, compare_with_local
 
@@ -76,6 +78,65 @@ def late_events(_: Lab) -> None:
         program.kill()
         program.wait()
         sh(f"umount {here}/new")
+
+
+def listeners(_: Lab) -> None:
+    with watching() as (mount, there):
+        check_listeners(mount.path, there)
+
+
+def listing(_: Lab) -> None:
+    """A program here has listed new directories before their events are raised."""
+    with watching(before=preloaded()) as (mount, there), Watcher(mount.path, ["."]) as watcher:
+        with late(mount, there):
+            sh(f"cd {there}; mkdir new from; mv from moved")
+            assert {"new", "moved"} <= set(os.listdir(mount.path))
+        events = {(event.kind, event.name) for event in watcher.through(there)}
+        assert {("CREATE", "new"), ("MOVED_TO", "moved")} <= events, events
+
+
+def deliveries(_: Lab) -> None:
+    """Files are closed in tmp before they reach inbox, through a mount with a confined key."""
+    with watching() as (mount, there):
+        sh(f"""lumeofs token create --name sender --root --export /{mount.path} |
+               lumeofs join - --etc /etc/lumeofs/sender""")
+        for mode in "dirsync", "sole_writer":
+            sender = Mount("sender", f"{mode},key_file=/etc/lumeofs/sender/client.key",
+                           source=f":/{mount.path}")
+            top = f"sender/{mode}"
+            sh(f"mkdir -p {top}/tmp {top}/inbox; sync {top}")
+            catch_up(mount.path, there)
+            with Watcher(f"{mount.path}/{mode}", ["tmp", "inbox"]) as watcher:
+                expected = []
+                for name in map(str, range(20)):
+                    deliver, kind = (os.link, "CREATE") if "1" in name else (os.rename, "MOVED_TO")
+                    Path(f"{top}/tmp/{name}").write_text("a document")
+                    deliver(f"{top}/tmp/{name}", f"{top}/inbox/{name}")
+                    expected += [("CLOSE_WRITE", "tmp", name), (kind, "inbox", name)]
+                found = [event[:3] for event in watcher.through(f"{top}/tmp")
+                         if event.kind == "CLOSE_WRITE" or event.watch == "inbox"]
+                assert found == expected, found
+            sender.unmount()
+
+
+def replaced_object(_: Lab) -> None:
+    """A PUT over an object ends the watches of the old file, but its name never vanishes."""
+    gateway = start_gateway(9400)
+    client = Client(9400, create_access_key("--name uploader --export / --as 1000:1000"))
+    with watching() as (mount, there):
+        sh(f"chown 1000 {there}; sync {there}")
+        client.call("PUT", f"{mount.path}/object", b"old")
+        catch_up(mount.path, there)
+        for body in b"small", bytes(1 << 20):
+            with Watcher(mount.path, ["."]) as watcher, Watcher(mount.path, ["object"]) as old:
+                client.call("PUT", f"{mount.path}/object", body)
+                assert watcher.until("CLOSE_WRITE", "object") == [Event("CREATE", ".", "object")]
+                old.until("DELETE_SELF", "")
+        with Watcher(mount.path, ["."]) as watcher:
+            client.call("DELETE", f"{mount.path}/object")
+            watcher.until("DELETE", "object")
+    gateway.terminate()
+    gateway.wait()
 
 
 def after_a_crash(_: Lab) -> None:
