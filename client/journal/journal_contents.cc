@@ -18,8 +18,7 @@ bool add_mutation(wire::JournalRecordT record, View encoded, JournalContents* co
         return true;
     }
     const wire::BatchT* batch = mutation->batch.get();
-    if (!batch || batch->ops.size() != 1 || !batch->ops[0]->caller) return false;
-    if (batch->seen.empty() && !(record.is_write_back && batch->ops[0]->op.AsClosed()))
+    if (!batch || batch->ops.size() != 1 || !batch->ops[0]->caller || batch->seen.empty())
         return false;
     const uint64_t position = record.position;
     contents->log[position] = {std::move(record), std::move(*mutation)};

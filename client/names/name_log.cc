@@ -100,7 +100,7 @@ void NameLog::hurry(uint64_t position) {
 void NameLog::rest_on(InodeId ino) {
     for (uint64_t position = position_of(ino); position > answered_; --position) {
         Entry& entry = entries_[position - answered_ - 1];
-        if (!wire::is_write_back(entry.op.op) || entry.touched.front().first != ino) continue;
+        if (!entry.done || entry.touched.front().first != ino) continue;
         if (!std::exchange(entry.op.vital, true)) meta_.recorder().entry_changed(position);
         return;
     }

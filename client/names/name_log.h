@@ -10,8 +10,7 @@
 //
 // Entries have *positions*, which count from 1. A request that depends on one waits until the
 // leader has answered its position [68 a request overtakes the log]. Write-backs may travel with
-// the names; they are not answered from memory, and each gets its own outcome. So may the reports
-// of closes, which touch no inode.
+// the names; they are not answered from memory, and each gets its own outcome.
 // single-thread: the loop.
 #pragma once
 
@@ -41,7 +40,7 @@ public:
     struct Entry {
         wire::LoggedOpT op;
         std::vector<std::pair<InodeId, Effect>> touched;  // an effect may be null
-        MetaDone done;                                    // of a write-back or a close
+        MetaDone done;                                    // of a write-back
         int32_t thread = 0;                               // that was answered
         RequestId request = 0;
         size_t bytes = 0;

@@ -154,8 +154,7 @@ Changes::Phase Changes::write_data(const ChangePtr& change) {
     const auto* rename = change->op.AsRename();
     const std::optional<LogPlan>& plan = change->plan;
     const bool is_needed =
-        link || (rename && (!plan || plan->victim || inodes_.losses().is_marked(plan->subject) ||
-                            closes_.awaits_data_of(plan->subject)));
+        link || (rename && (!plan || plan->victim || inodes_.losses().is_marked(plan->subject)));
     if (!is_needed || change->next_data_phase > Phase::write_data) return Phase::follow_closed_data;
     change->next_data_phase = Phase::follow_closed_data;
     const Task then = again(change);
@@ -195,9 +194,16 @@ Changes::Phase Changes::follow_closed_data(const ChangePtr& change) {
     return waits ? Phase::suspended : Phase::report_closes;
 }
 
+// A change from memory waits for nothing, so it can overtake a close as it overtakes the data.
 Changes::Phase Changes::report_closes(const ChangePtr& change) {
-    if (!change->op.AsRename() && !change->op.AsLink()) return Phase::submit;
-    return closes_.precede(again(change)) ? Phase::submit : Phase::suspended;
+    const bool is_needed =
+        !change->plan && (change->op.AsRename() || change->op.AsLink()) && !closes_.is_idle();
+    if (!is_needed || change->next_data_phase > Phase::report_closes) return Phase::submit;
+    change->next_data_phase = Phase::submit;
+    closes_.flush([=, this](const Status& status) {
+        status.is_ok() ? run(change) : change->done({status, {}});
+    });
+    return Phase::suspended;
 }
 
 Changes::Phase Changes::submit(const ChangePtr& change) {
@@ -273,8 +279,7 @@ void Changes::after_data(const ChangePtr& change, InodeId ino, const Task& then)
         const Status status = may.is_ok() ? flushed : may;
         status.is_ok() ? then() : change->done({status, {}});
     };
-    if (file && change->plan && change->op.AsLink() && acks_.is_new(*file) &&
-        !closes_.awaits_data_of(ino))
+    if (file && change->plan && change->op.AsLink() && acks_.is_new(*file))
         return written(Status());
     if (file && !flusher_.send_ahead(file)) return flusher_.flush(file, written);
     if (file && file->dirty()) names_.log().rest_on(ino);

@@ -13,14 +13,8 @@ constexpr size_t kUnreportedClosesMax = 65'536;  // while the leader is away
 constexpr size_t kCloseRequestsMax = 2;          // they take slots from the programs
 constexpr size_t kClosesOfStream = 8;
 constexpr Nanos kCommitPoll = 10 * kMillisecond;
-constexpr Nanos kPauseAfterRefusedClose = 10 * kSecond;
 
 }  // namespace
-
-bool CloseReports::Close::is_committed() const {
-    const InodePtr open = inode.lock();
-    return !open || !open->dirty() || open->unwritten.committed() >= last_change;
-}
 
 void CloseReports::released(const Handle& file) {
     if (!meta_.logs_changes() || !file.writer || waiting_.size() >= kUnreportedClosesMax) return;
@@ -45,78 +39,60 @@ void CloseReports::stop() {
     timer_.stop();
 }
 
+void CloseReports::flush(StatusDone done) {
+    log_.hurry(log_.end());
+    log_.when_answered(log_.end(), [this, done = std::move(done)](const Status& logged) {
+        if (!logged.is_ok()) return done(logged);
+        while (send_request()) {
+        }
+        flushes_.push_back({last_request_, done});
+        end_flushes();
+    });
+}
+
+void CloseReports::end_flushes() {
+    while (!flushes_.empty() &&
+           (requests_.empty() || *requests_.begin() > flushes_.front().last_request)) {
+        const StatusDone done = std::move(flushes_.front().done);
+        flushes_.pop_front();
+        done(ok_status());
+    }
+}
+
 void CloseReports::send_committed() {
     if (!meta_.logs_changes()) waiting_.clear();
-    while (!waiting_.empty() && requests_ < kCloseRequestsMax && loop_.now() >= quiet_until_ &&
-           followers_.empty()) {
-        wire::ClosedT op;
-        std::erase_if(waiting_, [&](const Close& one) {
-            const InodePtr inode = one.inode.lock();
-            if (inode && inode->is_lost()) return true;
-            if (!one.is_committed() || log_.position_of(InodeId{one.file.ino()}) != 0 ||
-                op.files.size() == kMaxClosedPerRequest)
-                return false;
-            op.files.push_back(one.file);
-            return true;
-        });
-        if (op.files.empty()) break;
-        // A commit costs the metads as much as dozens of records, so a stream waits longer.
-        if (op.files.size() < kMaxClosedPerRequest)
-            quiet_until_ = loop_.now() + interval_ * (op.files.size() < kClosesOfStream ? 1 : 3);
-        wire::MutationOpUnion any;
-        any.Set(std::move(op));
-        ++requests_;
-        meta_.mutate(
-            Change::recovery, {}, std::move(any), [this](const MetaAnswer&) { request_ended(); });
+    while (requests_.size() < kCloseRequestsMax && loop_.now() >= quiet_until_ && send_request()) {
     }
     if (waiting_.empty()) return;
     timer_.start(std::max(quiet_until_ - loop_.now(), kCommitPoll), [this] { send_committed(); });
 }
 
-void CloseReports::request_ended() {
-    if (--requests_ > 0) return;
-    for (const Task& again : std::exchange(followers_, {})) again();
-}
-
-// --- ahead of a change
-
-bool CloseReports::awaits_data_of(InodeId file) const {
-    return may_log() && std::ranges::any_of(waiting_, [file](const Close& one) {
-               return one.file.ino() == file.value && !one.is_committed();
-           });
-}
-
-bool CloseReports::precede(const Task& again) {
-    if (!may_log()) return true;
-    if (requests_ > 0) return followers_.push_back(again), false;
-    bool lacks_room = false;
+bool CloseReports::send_request() {
+    wire::ClosedT op;
     std::erase_if(waiting_, [&](const Close& one) {
         const InodePtr inode = one.inode.lock();
         if (inode && inode->is_lost()) return true;
-        if (!one.is_committed() && !inode->unwritten.is_all_in_log()) return false;
-        lacks_room = lacks_room || log_.full();
-        if (!lacks_room) append_to_log(one);
-        return !lacks_room;
+        const bool is_committed =
+            !inode || !inode->dirty() || inode->unwritten.committed() >= one.last_change;
+        if (!is_committed || log_.position_of(InodeId{one.file.ino()}) != 0 ||
+            op.files.size() == kMaxClosedPerRequest)
+            return false;
+        op.files.push_back(one.file);
+        return true;
     });
-    if (lacks_room) log_.wait_for_room(again);
-    return !lacks_room;
-}
-
-// It touches no inode, and its failure costs the log nothing.
-void CloseReports::append_to_log(const Close& close) {
-    wire::ClosedT op;
-    op.files.push_back(close.file);
-    NameLog::Entry entry;
-    entry.op.op.Set(std::move(op));
-    entry.op.caller = std::make_unique<wire::CallerT>();
-    entry.op.time_ns = log_.next_time();
-    entry.done = [this, close](const MetaAnswer& answer) {
-        if (answer.status.code() != Errc::inval) return;
-        refused_until_ = loop_.now() + kPauseAfterRefusedClose;
-        waiting_.push_back(close);
-        send_committed();
-    };
-    log_.append(std::move(entry));
+    if (op.files.empty()) return false;
+    // A commit costs the metads as much as dozens of records, so a stream waits longer.
+    if (op.files.size() < kMaxClosedPerRequest)
+        quiet_until_ = loop_.now() + interval_ * (op.files.size() < kClosesOfStream ? 1 : 3);
+    wire::MutationOpUnion any;
+    any.Set(std::move(op));
+    requests_.insert(++last_request_);
+    meta_.mutate(
+        Change::recovery, {}, std::move(any), [this, number = last_request_](const MetaAnswer&) {
+            requests_.erase(number);
+            end_flushes();
+        });
+    return true;
 }
 
 }  // namespace lumeofs::client

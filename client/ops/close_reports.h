@@ -3,13 +3,14 @@
 //
 // A close is reported once the file and its data are committed, so it need not wait for the name
 // log. The first is sent at once, and later ones are gathered for kInterval.
-// The leader records a close under the file's names of that moment. So before a rename or link, the
-// waiting closes join the name log, which that change follows. No other call waits for a report,
-// and none is sent while the change log is off.
-// A report that fails is not repeated: the log has the data's `written` record in any case.
+// The leader records a close under the file's names of that moment, so a rename or link at the
+// leader follows a flush(). No other call waits for a report, and none is sent while the change log
+// is off. A report that fails is not repeated: the log has the data's `written` record in any case.
 // single-thread: the loop.
 #pragma once
 
+#include <deque>
+#include <set>
 #include <vector>
 
 #include "client/inode/inode.h"
@@ -29,24 +30,25 @@ public:
     void hurry();     // and each from now on: the mount is about to end
     void stop();
 
-    bool awaits_data_of(InodeId file) const;  // before precede() can report its close
-    // Puts the closes whose data is committed or logged ahead of the caller's next change.
-    // False: `again` is called when it is worth another try.
-    bool precede(const Task& again);
+    bool is_idle() const { return waiting_.empty() && requests_.empty(); }
+    // Waits for the name log, and then for the reports of all closes whose data is committed.
+    // An error is that of the name log.
+    void flush(StatusDone done);
 
 private:
     struct Close {
         std::weak_ptr<Inode> inode;  // gone: it has nothing left to write
         uint64_t last_change = 0;
         wire::ClosedFile file;
-
-        bool is_committed() const;
+    };
+    struct Flush {
+        uint64_t last_request = 0;
+        StatusDone done;
     };
 
     void send_committed();
-    void request_ended();
-    bool may_log() const { return loop_.now() >= refused_until_; }
-    void append_to_log(const Close& close);
+    bool send_request();  // false: no close is ready
+    void end_flushes();
 
     Loop& loop_;
     MetaClient& meta_;
@@ -54,9 +56,9 @@ private:
     std::vector<Close> waiting_;
     Nanos interval_ = kInterval;
     Nanos quiet_until_ = 0;
-    Nanos refused_until_ = 0;      // before format 5, a batch cannot have closes
-    size_t requests_ = 0;          // under way
-    std::vector<Task> followers_;  // changes that wait for those
+    uint64_t last_request_ = 0;
+    std::set<uint64_t> requests_;  // under way
+    std::deque<Flush> flushes_;
     Timer timer_;
 };
 

@@ -57,8 +57,7 @@ void LockFence::on_locks_lost(const std::vector<uint64_t>& inodes) {
             return !entry.done && is_guarded(entry.thread);
         });
     for (const NameLog::Entry& entry : log_.entries()) {
-        if (drops_log && wire::is_write_back(entry.op.op))
-            files.insert(entry.touched.front().first);
+        if (drops_log && entry.done) files.insert(entry.touched.front().first);
     }
     withdraw(files, drops_log);
 }

@@ -59,7 +59,6 @@ enum class Feature : uint32_t {
 
     clock_corrections = 5,   // stored times that lie ahead follow a correction of the clock
     incomplete_outputs = 5,  // the mark of a file that has lost data can close it to readers
-    logged_closes = 5,       // a batch can report a close
     marked_copies = 5,       // a copy of a file that has lost data is marked too
     merged_attributes = 5,   // the change log merges repeated changes of a hard link
     next_writes = 5,         // a commit can announce overwrites, or end the writes under a lease

@@ -187,7 +187,6 @@ bool fits_batch(const MutationOpUnion& op) {
     if (const auto* allocate = op.AsAllocate()) return allocate->count <= kMaxChunksPerLoggedOp;
     if (const auto* commit = op.AsCommitWrite())
         return commit->written.size() <= kMaxChunksPerLoggedOp && !commit->cut;
-    if (const auto* closed = op.AsClosed()) return closed->files.size() <= 1;
     return op.AsLink() || op.AsUnlink() || op.AsWriteInline() || changes_acl(op);
 }
 

@@ -209,6 +209,10 @@ void ExportGuard::take_in(wire::MutationOpUnion& op) const {
     if (auto* job = op.AsStartTreeJob()) job->client = job_client();
     if (auto* job = op.AsCancelTreeJob()) job->client = job_client();
     if (auto* closed = op.AsClosed(); closed && export_) {
+        // A file that was moved out of the export must not cost the others their records.
+        std::erase_if(closed->files, [this](const wire::ClosedFile& file) {
+            return !ExportGuard(clients_, session_).check_inside(InodeId{file.ino()}).is_ok();
+        });
         for (wire::ClosedFile& file : closed->files) {
             if (ids_ && file.uid() != UINT32_MAX)
                 file = {file.ino(), wire::in_cluster(*ids_, file.uid(), false)};
@@ -228,23 +232,12 @@ void ExportGuard::take_in(wire::MutationOpUnion& op) const {
 }
 
 void ExportGuard::take_in(wire::MutationT* mutation) const {
-    ExportGuard guard(clients_, session_);
-    // A file that was moved out of the export must not cost the others their records.
-    const auto confine = [&guard](wire::ClosedT* closed) {
-        if (closed == nullptr) return;
-        std::erase_if(closed->files, [&guard](const wire::ClosedFile& file) {
-            return !guard.check_inside(InodeId{file.ino()}).is_ok();
-        });
-    };
     take_in(mutation->caller);
     take_in(mutation->op);
-    confine(mutation->op.AsClosed());
     if (!mutation->batch) return;
     for (const auto& logged : mutation->batch->ops) {
         take_in(logged->caller);
         take_in(logged->op);
-        if (export_ && logged->op.AsMake()) guard.made_.emplace(logged->ino);  // as in check()
-        confine(logged->op.AsClosed());
     }
 }
 

@@ -46,8 +46,6 @@ Reply apply_one(const OpContext& batch,
     if (!wire::fits_batch(op.op) || !op.caller) return reply_error(Errc::inval);
     if (wire::changes_acl(op.op) && !batch.t.format().has(Feature::logged_acls))
         return reply_error(Errc::inval);
-    if (op.op.AsClosed() && !batch.t.format().has(Feature::logged_closes))
-        return reply_error(Errc::inval);
     if (op.op.AsMake() && !use_number(ranges, op.ino)) return reply_error(Errc::inval);
     const Nanos time = std::clamp(op.time_ns, Nanos{1}, batch.now_ns + kAheadMax);
     if (!planted_bug("ns.batch_times_forgotten"))

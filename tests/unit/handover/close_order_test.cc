@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The change log has a close before the rename or link that follows it, also across a crash.
+// The change log has a close before the rename or link at the leader that follows it.
 #include "metad/service/metad_service.h"
 #include "tests/unit/handover/journal_fixture.h"
 #include "tests/unit/handover/loss_fixture.h"
@@ -30,48 +30,40 @@ struct Deliveries : Crashing {
     InodeId top, tmp, inbox;
 };
 
-TEST_CASE("change log: a close has the name of its time") {
-    for (const ClientOptions& how : {default_mount(), deferring(true), deferring(false)}) {
+TEST_CASE("change log: a close has the name of its time, in both formats") {
+    bool is_private = false;
+    SUBCASE("from a shared directory") {}
+    SUBCASE("from a private one") { is_private = true; }
+    for (const uint32_t format : {4U, 5U}) {
         for (const uint64_t size : {0U, 100U, 200'000U}) {
+            CAPTURE(format);
             CAPTURE(size);
-            Deliveries t(how);
+            const MountHost host({.format = format});
+            Deliveries t(default_mount());
+            t.other.list(t.inbox);
+            if (!is_private) t.other.list(t.tmp);
             for (const char* name : {"a", "b"}) {
                 t.save(t.tmp, name, size);
                 t.rename(t.tmp, name, t.inbox, name);
             }
             t.link(t.save(t.tmp, "c", size), t.inbox, "c");
-            t.link(t.save(t.tmp, "d", size), t.tmp, "second");
-            t.save(t.tmp, "e", size);
+            t.save(t.tmp, "d", size);
             t.rename(t.top, "tmp", t.inbox, "tree");
-            CHECK(t.closes() == "/tmp/a /tmp/b /tmp/c /tmp/d /tmp/e ");
+            CHECK(t.closes() == "/tmp/a /tmp/b /tmp/c /tmp/d ");
         }
     }
 }
 
-TEST_CASE("change log: closes keep renames in the name log, and outlive a crash there") {
+TEST_CASE("change log: a rename from memory waits for no close") {
     Deliveries t(deferring(true));
     t.save(t.inbox, "first", 0);  // takes the lease
     t.save(t.tmp, "first", 0);
     const std::string before = t.closes();
     const uint64_t index = t.cluster.leading().state().change_log_end().number;
-    for (const char* name : {"a", "b"}) {
-        t.save(t.tmp, name, 100);
-        t.rename(t.tmp, name, t.inbox, name);
-    }
+    t.save(t.tmp, "a", 200'000);
+    t.rename(t.tmp, "a", t.inbox, "a");
     CHECK(t.cluster.leading().state().change_log_end().number == index);
-    SUBCASE("without a crash") {}
-    SUBCASE("with one") { t.host.crash(); }
-    CHECK(t.closes() == before + "/tmp/a /tmp/b ");
-}
-
-TEST_CASE("change log: in format 4 a close follows the rename, and is not lost") {
-    const MountHost old({.format = 4});
-    Deliveries t(deferring(true));
-    for (const char* name : {"a", "b"}) {
-        t.save(t.tmp, name, 100);
-        t.rename(t.tmp, name, t.inbox, name);
-    }
-    CHECK(t.closes() == "/inbox/a /inbox/b ");
+    CHECK(t.closes() == before + "/inbox/a ");
 }
 
 }  // namespace
