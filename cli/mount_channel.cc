@@ -29,7 +29,10 @@ Result<std::shared_ptr<MountChannel>> MountChannel::open(const std::string& path
         const std::string dir = path.substr(0, end);
         const int fd = ::open(dir.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
         if (fd >= 0) return std::make_shared<MountChannel>(fd, dir);
-        if (const int error = errno; error != EACCES || end >= path.size())
+        const int error = errno;
+        if (error == ENOTDIR)
+            return Status(Errc::acces, "this needs a readable directory of the mount above " + dir);
+        if (error != EACCES || end >= path.size())
             return Status(Errc::acces, "cannot open " + dir + ": " + std::strerror(error));
     }
 }

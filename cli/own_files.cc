@@ -97,11 +97,13 @@ bool lacks_key(const Arguments& typed) {
     std::error_code error;
     const std::string path = real ? *real : std::filesystem::absolute(given, error).string();
     const auto channel = MountChannel::open(path);
-    if (!channel || !(*channel)->ask({"GET", "/mount"}).json["authenticated"].flag()) return false;
+    if (channel && !(*channel)->ask({"GET", "/mount"}).json["authenticated"].flag()) return false;
     const std::vector<HostMount> table = read_mount_table();
     const HostMount* mount = lumeofs_mount_at(table, path);
     if (mount == nullptr) return false;
     const Result<Arguments> directed = with_cluster_of(*mount, typed);
+    // A mount without a readable directory cannot say whether its cluster needs a key.
+    if (!channel) return directed && !Call(directed->given, directed->metads).read_key().is_ok();
     return !directed || !has_key_for_command(*directed);
 }
 

@@ -108,6 +108,16 @@ def mapped_trash():
               ./tool trash restore --mine shifted/own/file; cat shifted/own/file""", "^text$")
 
 
+def mapped_clone():
+    as_user(100_005, "mkdir -m 700 shifted/own/d; head -c 4M /dev/urandom >shifted/own/d/f")
+    clone = "./tool clone --mine shifted/own/d/f shifted/twin"
+    as_user(100_006, clone, sees="Permission denied", status=1)
+    as_user(100_005, clone, sees="^4194304 bytes shared")
+    assert os.stat("mnt/ids/twin").st_uid == 5
+    if has_kernel(6, 15):
+        as_user(100_005, "./tool file info --mine shifted/own/d/f", sees="4194304 bytes")
+
+
 def idmap(*_):
     if not has_kernel(6, 12):
         return "not on this kernel"
@@ -126,6 +136,7 @@ def idmap(*_):
                         MOVE_MOUNT_F_EMPTY_PATH) == 0
     os.close(tree)
     mapped_trash()
+    mapped_clone()
     sh("umount shifted")
     # The kernel names no user for these requests.
     set_id_bits("mapped/ids")
