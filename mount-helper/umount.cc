@@ -35,6 +35,8 @@ constexpr int kSilentMs = 2'000;
 constexpr const char* kStatsAttribute = "system.lumeofs.stats";
 constexpr int kPatienceMs = 55'000;  // after that, without progress; systemd gives up after 90 s
 constexpr int kLetGoMs = 3'000;
+constexpr int kSilentTries = 20;
+constexpr int kRetryPauseMs = 20;
 
 struct Order {
     std::string directory;
@@ -190,12 +192,13 @@ int sync_and_tell(const Order& order, int copy) {
     return error == ENOTCONN ? 0 : 1;
 }
 
-int run_program(std::vector<std::string> words) {
+int run_program(std::vector<std::string> words, bool is_silent = false) {
     std::vector<char*> pointers;
     for (std::string& word : words) pointers.push_back(word.data());
     pointers.push_back(nullptr);
     const pid_t child = fork();
     if (child == 0) {
+        if (is_silent) dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDERR_FILENO);
         char* environment[] = {nullptr};
         execve(pointers[0], pointers.data(), environment);
     }
@@ -207,8 +210,12 @@ int run_program(std::vector<std::string> words) {
     return 32;
 }
 
-int unmount(std::vector<std::string> words) {
+// The client's own threads make the mount busy for moments, as for an inotify event.
+int unmount(std::vector<std::string> words, int silent_tries) {
     words.insert(words.begin(), {"/bin/umount", "--internal-only", "--no-canonicalize"});
+    for (; silent_tries > 0; --silent_tries, poll(nullptr, 0, kRetryPauseMs)) {
+        if (run_program(words, true) == 0) return 0;
+    }
     return run_program(std::move(words));
 }
 
@@ -223,9 +230,9 @@ int main(int argc, char** argv) {
     }
     // At a shutdown, systemd unmounts while services still run (fuse/guard/host_order.h).
     if (is_run_by_systemd()) run_program({find_client_program(), "--await-users"});
-    if (order.at_once) return unmount(words);
+    if (order.at_once) return unmount(words, 0);
     const int copy = copy_of_mount(order);
     const int synced = copy < 0 ? sync_and_tell(order, copy) : 0;
-    if (const int refused = unmount(words); refused != 0) return refused;
+    if (const int refused = unmount(words, kSilentTries); refused != 0) return refused;
     return copy < 0 ? synced : sync_and_tell(order, copy);
 }

@@ -139,6 +139,17 @@ def replaced_object(_: Lab) -> None:
     gateway.wait()
 
 
+def unmounts(_: Lab) -> None:
+    """The replay of a cached file's close makes the mount busy, and the helper outlasts that."""
+    for _round in range(3):
+        with watching() as (mount, there):
+            sh(f"cd {there}; touch {{1..300}}; sync .; ls -l {os.path.abspath(mount.path)}")
+            with Watcher(mount.path, ["."]) as watcher:
+                watcher.through(there)
+                sh(f"cd {there}; touch {{1..300}}")
+                watcher.until("CLOSE_WRITE", "100")
+
+
 def after_a_crash(_: Lab) -> None:
     """V3 for a directory that only the crashed client has named."""
     with watching(before=preloaded()) as (mount, there):

@@ -32,7 +32,8 @@ def watching(options: str = "inotify", before: tuple[str, ...] = ()) -> Iterator
     name = new_directory()
     mount = Mount(name, f"{KEY},{options}", before, f":/{name}")
     yield mount, f"mnt/{name}"
-    mount.unmount()
+    sh(f"umount.fuse.lumeofs {mount.path}")  # a replay may be under way
+    assert mount.guard.wait(60) == 0
 
 
 def catch_up(here: str, there: str) -> None:
