@@ -156,6 +156,8 @@ Result<size_t> TlsChannel::open(MutableView place) {
     const std::lock_guard lock(mutex_);
     if (has_failed_) return Status(Errc::protocol, "TLS: the connection has failed");
     size_t count = 0;
+    // To find nothing costs libssl almost as much as a small record.
+    if (given_.empty() && SSL_has_pending(ssl_.get()) == 0) return count;
     ERR_clear_error();
     if (const int result = SSL_read_ex(ssl_.get(), place.data(), place.size(), &count); result != 1)
         LFS_TRY(failure(result));
