@@ -43,10 +43,13 @@ void CloseReports::flush(StatusDone done) {
     log_.hurry(log_.end());
     log_.when_answered(log_.end(), [this, done = std::move(done)](const Status& logged) {
         if (!logged.is_ok()) return done(logged);
-        while (send_request()) {
-        }
-        flushes_.push_back({last_request_, done});
-        end_flushes();
+        // A write-back in the log learns of its commit only after this callback.
+        loop_.post([this, done] {
+            while (send_request()) {
+            }
+            flushes_.push_back({last_request_, done});
+            end_flushes();
+        });
     });
 }
 

@@ -40,6 +40,7 @@ TEST_CASE("change log: a close has the name of its time, in both formats") {
             CAPTURE(size);
             const MountHost host({.format = format});
             Deliveries t(default_mount());
+            t.sync();
             t.other.list(t.inbox);
             if (!is_private) t.other.list(t.tmp);
             for (const char* name : {"a", "b"}) {
