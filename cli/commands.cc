@@ -158,7 +158,7 @@ constexpr Command kCommands[] = {
      move_volume},
     {"volume leave", "Move all volumes off a metadata server", "NODE --wait", leave_volumes},
     {"volume join",
-     "Let a metadata server take its share of the volumes",
+     "Let a metadata server host volumes, and even out the load of all",
      "NODE --plan --wait",
      join_volumes},
 

@@ -101,14 +101,14 @@ std::vector<std::string> wanted_metads(const Json& volume) {
 
 std::string volume_text(const Json& volume) { return volumes_text({volume}); }
 
-// Until the answer to `listing` names no volume.
-int await_moves(Call& call, const ApiRequest& listing) {
+// Until the answer to `listing` names no volume. `summary` then replaces fields of that answer.
+int await_moves(Call& call, const ApiRequest& listing, const Json& summary = {}) {
     // A volume looks settled until its move starts, which needs its turn and a host that responds.
     // So each round waits for the volumes that the previous one listed.
     constexpr int kRoundsWithoutProgress = 30;
     std::vector<Json> listed;
     for (int stalled = 0;;) {
-        const ApiAnswer left = ask_while_waiting(call, listing);
+        ApiAnswer left = ask_while_waiting(call, listing);
         if (!left.is_ok()) return call.tell(left, message_text);
         const std::vector<Json> before = std::exchange(listed, left.json["volumes"].items());
         for (const Json& name : before) {
@@ -118,6 +118,7 @@ int await_moves(Call& call, const ApiRequest& listing) {
             if (!moved.is_ok() && !was_deleted) return call.complain(moved);
         }
         stalled = listed.size() == before.size() ? stalled + 1 : 0;
+        if (listed.empty() && !summary.is_null()) left.json.merge(summary);
         if (listed.empty()) return call.tell(left, message_text);
         if (stalled == kRoundsWithoutProgress) {
             return call.complain(
@@ -194,9 +195,12 @@ int join_volumes(Call& call) {
     ApiRequest join = call.request("PUT /volume-hosts/*");
     join.arguments.set("even", true);
     const ApiAnswer begun = call.ask(call["plan"].flag() ? plan : join);
-    if (!begun.is_ok() || call["plan"].flag() || !call["wait"].flag())
+    if (!begun.is_ok() || call["plan"].flag() || !call["wait"].flag() ||
+        begun.json["volumes"].items().empty())
         return call.tell(begun, moves_text);
-    return await_moves(call, plan);
+    if (!call.as_json()) std::fputs(moves_text(begun.json).c_str(), stderr);
+    const Json summary = {{"message", "the moves are complete"}, {"moves", begun.json["moves"]}};
+    return await_moves(call, plan, summary);
 }
 
 }  // namespace lumeofs::cli
