@@ -4,39 +4,18 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <csignal>
 
 #include "cli/format.h"
+#include "cli/interrupt.h"
 #include "cli/process.h"
 
 namespace lumeofs::cli {
 namespace {
 
-volatile std::sig_atomic_t job_interrupted = 0;
-
-// A second SIGINT ends the program.
-void note_job_interrupt(int) {
-    job_interrupted = 1;
-    std::signal(SIGINT, SIG_DFL);
-}
-
-void catch_job_interrupt() {
-    if (std::signal(SIGINT, note_job_interrupt) == SIG_IGN) std::signal(SIGINT, SIG_IGN);
-}
-
-// An interrupt that has cancelled no job ends the program.
-void release_job_interrupt() {
-    if (std::signal(SIGINT, SIG_DFL) == SIG_IGN) std::signal(SIGINT, SIG_IGN);
-    if (job_interrupted != 0) std::raise(SIGINT);
-}
-
 Result<Json> poll_job(client::RemoteFs& fs, uint64_t id) {
     const bool shows_progress = isatty(STDERR_FILENO) == 1;
     for (const Nanos began = time_now();;) {
-        if (job_interrupted != 0) {
-            job_interrupted = 0;
-            LFS_TRY(fs.cancel_job(id));
-        }
+        if (take_interrupt()) LFS_TRY(fs.cancel_job(id));
         LFS_ASSIGN(const Json job, own_job(fs, id));
         if (shows_progress) fmt::print(stderr, "\r\033[K");
         if (!job["ended_at"].is_null()) return job;
@@ -50,9 +29,9 @@ Result<Json> poll_job(client::RemoteFs& fs, uint64_t id) {
 Result<uint64_t> start_job(const std::function<Result<uint64_t>()>& start) {
     for (bool is_first = true;; is_first = false) {
         // The job may exist before the reply arrives.
-        catch_job_interrupt();
+        catch_interrupt();
         Result<uint64_t> id = start();
-        if (!id) release_job_interrupt();
+        if (!id) release_interrupt();
         if (id.code() != Errc::again) return id;
         if (is_first) fmt::print(stderr, "lumeofs: waiting: {}\n", printable(id.status().text()));
         look_again_later(kSecond / 2);
@@ -61,7 +40,7 @@ Result<uint64_t> start_job(const std::function<Result<uint64_t>()>& start) {
 
 Result<Json> await_job(client::RemoteFs& fs, uint64_t id) {
     Result<Json> job = poll_job(fs, id);
-    release_job_interrupt();
+    release_interrupt();
     return job;
 }
 

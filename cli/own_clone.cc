@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <mutex>
 
+#include "cli/interrupt.h"
 #include "cli/local_file.h"
 #include "cli/transfer.h"
 #include "cli/transfer_report.h"
@@ -104,14 +105,16 @@ public:
     Result<Cloned> run(const TreeEntry& source, const std::string& path) {
         hidden_ = format("{}.clone-{}", path.substr(0, path.rfind('/') + 1), system_random());
         const auto tree = local_tree(std::bind_front(&OwnTreeClone::add_file, this));
+        catch_interrupt();
         copy_tree(*tree, source, *tree, hidden_, *this);
         if (failure_.is_ok()) {
             failure_ = system_status(
                 renameat2(AT_FDCWD, hidden_.c_str(), AT_FDCWD, path.c_str(), RENAME_NOREPLACE));
         }
-        if (failure_.is_ok()) return total_;
-        remove_unfinished(hidden_);
-        return failure_;
+        if (!failure_.is_ok()) remove_unfinished(hidden_);
+        release_interrupt();
+        if (!failure_.is_ok()) return failure_;
+        return total_;
     }
 
     void copied(uint64_t /*hole*/, View /*data*/) override {}
@@ -127,6 +130,7 @@ public:
 
 private:
     Status add_file(const std::string& origin, const std::string& path, uint32_t mode) {
+        if (is_interrupted()) return Status(Errc::canceled);
         if (const std::lock_guard lock(mutex_); !failure_.is_ok()) return failure_;
         const OpenFile to(open(path.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, mode));
         LFS_TRY(system_status(to.fd));
