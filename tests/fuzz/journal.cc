@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Any bytes as the records of a journal, with valid checksums, and then as changes to its memory.
 #include <algorithm>
+#include <utility>
 
 #include "client/journal/journal_contents.h"
 #include "client/journal/record_store.h"
@@ -33,8 +34,14 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     LFS_ASSERT(before.is_whole != store.has_missing());
     JournalContents::read(memory, false);
 
-    for (; rest.size() >= 3; rest = rest.subspan(3))
-        memory[get_le<uint16_t>(rest.data())] = rest[2];
+    // Two bytes can turn the number of the last commit into the one before. That is the memory of
+    // a crash just before this commit, which a reader must accept.
+    bool has_damaged_number = false;
+    for (; rest.size() >= 3; rest = rest.subspan(3)) {
+        const size_t at = get_le<uint16_t>(rest.data());
+        if (at >= sizeof(uint64_t) || !std::exchange(has_damaged_number, true))
+            memory[at] = rest[2];
+    }
     const RecordStore::Contents after = RecordStore::read(memory);
     const bool is_unchanged = std::ranges::equal(before.records, after.records, is_same);
     // An input can find the header of an empty store: all zeros.
