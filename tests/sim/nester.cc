@@ -118,6 +118,9 @@ void Nester::remove_by_job() {
     doing = "starting a job";
     const auto started = [this](const client::MetaAnswer& answer) {
         if (answer.status.code() == Errc::nosys) return clear();
+        // Other workloads run jobs too. The command line waits for its turn likewise.
+        if (answer.status.code() == Errc::again)
+            return soon(500 * kMillisecond, [this] { remove_by_job(); });
         answer.status.is_ok() ? await_job(answer.reply.changes) : fail(answer.status.to_string());
     };
     vfs_.parts().meta().mutate(client::Change::plain, {}, std::move(op), started);
