@@ -100,7 +100,7 @@ def deliveries(_: Lab) -> None:
     with watching() as (mount, there):
         sh(f"""lumeofs token create --name sender --root --export /{mount.path} |
                lumeofs join - --etc /etc/lumeofs/sender""")
-        for mode in "dirsync", "sole_writer":
+        for mode in "dirsync", "rw":  # the default, which has private directories
             sender = Mount("sender", f"{mode},key_file=/etc/lumeofs/sender/client.key",
                            source=f":/{mount.path}")
             top = f"sender/{mode}"
