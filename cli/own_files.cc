@@ -13,7 +13,7 @@
 #include "cli/ops/ops.h"
 #include "cli/own_clone.h"
 #include "cli/transfer.h"
-#include "client/base/view_numbers.h"
+#include "common/base/ids.h"
 #include "common/base/inode_flags.h"
 #include "common/env/mount_table.h"
 
@@ -60,9 +60,10 @@ Result<std::shared_ptr<MountChannel>> open_own_channel(const Command& command, J
         command.run == list_trash && std::filesystem::is_directory(typed, error);
     LFS_ASSIGN(const std::string path, real_host_path(typed, of_trash && !lists_directory));
     LFS_ASSIGN(auto channel, MountChannel::open(path));
+    // A mount numbers snapshots and the trash beyond the groups of the metads.
     struct stat found = {};
     if ((command.run == show_file || command.run == show_policy) &&
-        stat(path.c_str(), &found) == 0 && client::ViewNumbers::is_view(InodeId{found.st_ino}))
+        stat(path.c_str(), &found) == 0 && found.st_ino >= make_id(kLastGroup + 1, 0, 0))
         return Status(Errc::inval, path + " is not in the live tree, which alone has this detail");
     given->set(key, has_path || !of_trash ? path : channel->root());
     // The mount writes the file back before it answers this.
