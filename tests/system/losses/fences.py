@@ -90,8 +90,9 @@ def fence(cause):
     # The mark binds all users and hosts.
     status_names("FILES_INCOMPLETE", "/job/new")
     ben.sh(here, "mv new data", FENCED, 1)
-    # An eviction lists the file before the mount has come back to mark it.
     until(lambda: json.loads(sh("lumeofs file info /job/new --json"))["lost_data"])
+    # The leader lists the file up to a second before the mount has marked it.
+    until(lambda: FENCED in sh("cd mnt/job; ln new probe && rm probe", status=None))
     for command in "mv new data", "ln new linked":
         sh(f"cd mnt/job; {command}", FENCED, 1)
 
