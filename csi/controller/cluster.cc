@@ -76,12 +76,6 @@ Result<Operation> Cluster::begin(const Call& call) {
     return Operation{connection_, settings_, locks_, call};
 }
 
-bool Cluster::has_no_key_for(const std::string& volume) const {
-    if (!settings_.is_active() || !settings_.volume_keys) return false;
-    const Result<bool> has_key = settings_.volume_keys->has_written(volume);
-    return has_key.is_ok() && !*has_key;
-}
-
 void Cluster::disconnect_unless(const std::string& key_line) {
     std::shared_ptr<ClusterConnection> old;  // closed after the lock is released
     const std::lock_guard lock(mutex_);

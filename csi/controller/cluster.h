@@ -52,8 +52,6 @@ public:
     explicit Cluster(ClusterSettings settings) : settings_(std::move(settings)) {}
 
     Result<Operation> begin(const Call& call);
-    // Needs no connection. Each volume that this controller has attached has got a key from it.
-    bool has_no_key_for(const std::string& volume) const;
     // Adopts a replaced key, and renews the stored one after `lumeofs key rotate`.
     Status refresh_own_key(const Call& call);
 

@@ -25,7 +25,7 @@ namespace {
 
 constexpr unsigned kControllerStopSeconds = 5;
 constexpr Nanos kRemovalPoll = 100 * kMillisecond;
-constexpr Nanos kSecretRequestTimeout = 10 * kSecond;
+constexpr Nanos kApiRequestTimeout = 10 * kSecond;
 
 Result<KubernetesApi> kubernetes_api(const CommandLine& given, Nanos timeout) {
     std::string url = given["--kube-api"];
@@ -77,7 +77,7 @@ Result<ClusterSettings> cluster_settings(const CommandLine& given) {
         settings.volume_keys = directory_secrets(given["--secret-dir"]);
     } else {
         LFS_TRY(check_id("--secret-namespace", given["--secret-namespace"]));
-        LFS_ASSIGN(const KubernetesApi api, kubernetes_api(given, kSecretRequestTimeout));
+        LFS_ASSIGN(const KubernetesApi api, kubernetes_api(given, kApiRequestTimeout));
         settings.volume_keys = kubernetes_secrets(api, given["--secret-namespace"]);
     }
     if (const std::string file = given["--key-file"]; given.has("--key-file")) {
@@ -125,6 +125,10 @@ Status serve_controller(const CommandLine& given) {
         return Status(Errc::config, "--interval must be from 100ms to 1h");
     if (!given.has("--endpoint")) return Status(Errc::config, "--endpoint is required");
     LFS_ASSIGN(ClusterSettings settings, cluster_settings(given));
+    const std::string driver = given.value_or("--driver-name", kDefaultDriverName);
+    std::optional<PersistentVolumes> persistent_volumes;
+    if (const auto api = kubernetes_api(given, kApiRequestTimeout))
+        persistent_volumes.emplace(*api, driver);
     // Declared first, so that it is released after the last operation.
     LFS_ASSIGN(const auto lease, controller_lease(given));
     std::optional<PeriodicTask> election;
@@ -136,10 +140,9 @@ Status serve_controller(const CommandLine& given) {
         });
     }
     Cluster cluster(settings);
-    ControllerService service(cluster);
+    ControllerService service(cluster, persistent_volumes);
     Server server;
-    LFS_TRY(add_identity(
-        server, given.value_or("--driver-name", kDefaultDriverName), settings.is_active));
+    LFS_TRY(add_identity(server, driver, settings.is_active));
     service.add_to(server);
     LFS_TRY(server.start({given["--endpoint"]}));
     LFS_LOG(info, "the controller listens at {}", given["--endpoint"]);

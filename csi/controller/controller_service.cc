@@ -14,11 +14,6 @@ namespace {
 constexpr size_t kCsiNodeIdBytesMax = 256;
 constexpr std::string_view kListTokenPrefix = "after:";
 
-// An administrator has written its PersistentVolume, and the controller knows nothing of it.
-bool is_static_volume(const ClassParameters& context) {
-    return context.contains(kSourceKey) && !context.contains(kProvisionedKey);
-}
-
 Status describe_volume(const Operation& op, const VolumeRecord& volume, v1::Volume* out) {
     LFS_ASSIGN(const uint64_t bytes, volume.capacity(op.fs()));
     out->set_volume_id(volume.id);
@@ -153,12 +148,13 @@ Result<v1::ControllerUnpublishVolumeResponse> ControllerService::unpublish(
     // A malformed ID was never attached, and the attacher keeps its finalizers until this succeeds.
     if (!check_id("volume_id", request.volume_id()).is_ok())
         return v1::ControllerUnpublishVolumeResponse();
-    const Result<Operation> op = cluster_.begin(call);
-    // A static volume is attached without the cluster. This request has no context that tells one.
-    if (!op && cluster_.has_no_key_for(request.volume_id()))
-        return v1::ControllerUnpublishVolumeResponse();
-    LFS_TRY(op);
-    LFS_TRY(detach_volume(*op, request.volume_id(), request.node_id()));
+    // A static volume needs no cluster. Without Kubernetes' word, the cluster decides.
+    if (persistent_volumes_) {
+        const Result<StringMap> context = persistent_volumes_->context_of(request.volume_id());
+        if (context && is_static_volume(*context)) return v1::ControllerUnpublishVolumeResponse();
+    }
+    LFS_ASSIGN(const Operation op, cluster_.begin(call));
+    LFS_TRY(detach_volume(op, request.volume_id(), request.node_id()));
     return v1::ControllerUnpublishVolumeResponse();
 }
 

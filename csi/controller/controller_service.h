@@ -3,13 +3,16 @@
 #pragma once
 
 #include "csi/controller/cluster.h"
+#include "csi/controller/static_volumes.h"
 #include "csi/rpc/requests.h"
 
 namespace lumeofs::csi {
 
 class ControllerService {
 public:
-    explicit ControllerService(Cluster& cluster) : cluster_(cluster) {}
+    // Outside Kubernetes, there are no `persistent_volumes`.
+    ControllerService(Cluster& cluster, std::optional<PersistentVolumes> persistent_volumes)
+        : cluster_(cluster), persistent_volumes_(std::move(persistent_volumes)) {}
     void add_to(Server& server);
 
 private:
@@ -34,6 +37,7 @@ private:
         const v1::ControllerGetCapabilitiesRequest&, const Call&);
 
     Cluster& cluster_;
+    const std::optional<PersistentVolumes> persistent_volumes_;
 };
 
 }  // namespace lumeofs::csi

@@ -9,9 +9,6 @@
 namespace lumeofs::csi {
 namespace {
 
-constexpr const char* kManagerLabel = "app.kubernetes.io/managed-by";
-constexpr const char* kManagerName = "lumeofs-csi";
-
 class KubernetesSecrets final : public SecretStore {
 public:
     KubernetesSecrets(KubernetesApi api, std::string secret_namespace)
@@ -30,7 +27,7 @@ public:
         Json secret = Json::object().set("stringData", Json::object().set(kSecretKey, key));
         LFS_ASSIGN(const ApiAnswer patched, send("PATCH", "/" + name, secret));
         if (patched.status != 404) return check(patched, "update", name);
-        const Json labels = Json::object().set(kManagerLabel, kManagerName);
+        const Json labels = Json::object().set("app.kubernetes.io/managed-by", "lumeofs-csi");
         secret.merge({{"apiVersion", "v1"},
                       {"kind", "Secret"},
                       {"metadata", {{"name", name}, {"labels", labels}}}});
@@ -41,13 +38,6 @@ public:
     Status remove(const std::string& name) override {
         LFS_ASSIGN(const ApiAnswer answer, send("DELETE", "/" + name));
         return answer.status == 404 ? Status() : check(answer, "delete", name);
-    }
-
-    Result<bool> has_written(const std::string& name) override {
-        LFS_ASSIGN(const ApiAnswer answer, send("GET", "/" + name));
-        if (answer.status == 404) return false;
-        LFS_TRY(check(answer, "read", name));
-        return answer.json["metadata"]["labels"][kManagerLabel].text() == kManagerName;
     }
 
 private:

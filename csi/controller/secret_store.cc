@@ -22,11 +22,6 @@ public:
         const Status removed = files_.remove(prefix_ + name);
         return removed.code() == Errc::noent ? Status() : as_unavailable(removed);
     }
-    Result<bool> has_written(const std::string& name) override {
-        const Result<bool> exists = files_.exists(prefix_ + name);
-        LFS_TRY(as_unavailable(exists.status()));
-        return *exists;
-    }
 
 private:
     static constexpr uint64_t kFileBytesMax = 1 << 20;

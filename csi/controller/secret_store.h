@@ -17,8 +17,6 @@ public:
     virtual Result<std::string> read(const std::string& name) = 0;
     virtual Status write(const std::string& name, const std::string& key) = 0;
     virtual Status remove(const std::string& name) = 0;  // it need not exist
-    // False if it does not exist, or an administrator has put it there.
-    virtual Result<bool> has_written(const std::string& name) = 0;
 };
 
 // One file for each key. The process's umask must keep them private.
