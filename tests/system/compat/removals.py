@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The recorded names that this release has removed. The changelog has the upgrade step of each."""
+"""The recorded names that have been removed since. The changelog has the upgrade step of each."""
 import re
 
+# The last release that has them. A later record may have a name again, and then it must stay.
+LAST_RELEASE = "0.4.0"
 MOUNT_OPTIONS = ["kernel_cache_ms"]
 CONFIG_KEYS = ["slow_request_ms"]
 
@@ -35,8 +37,14 @@ OUTPUT_KEYS = [
 ]
 
 
-def is_removed_output(source, name):
+def removed_inputs(release):
+    """Its mount options, and its configuration keys."""
+    return (MOUNT_OPTIONS, CONFIG_KEYS) if release == LAST_RELEASE else ((), ())
+
+
+def is_removed_output(release, source, name):
     """Also covers the type of a removed key, and the keys below it."""
-    return any(re.match(re.escape(f"{path}.{key}") + r"\b", name)
-               for sources, path, keys in OUTPUT_KEYS if re.fullmatch(sources, source)
-               for key in keys.split())
+    return release == LAST_RELEASE and any(
+        re.match(re.escape(f"{path}.{key}") + r"\b", name)
+        for sources, path, keys in OUTPUT_KEYS if re.fullmatch(sources, source)
+        for key in keys.split())
