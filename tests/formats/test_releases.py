@@ -73,6 +73,11 @@ def test_an_incomplete_record_is_refused(tree, release, name):
     assert f"{release} lacks {name}" in complaints(tree)
 
 
+def test_a_record_needs_a_journal_from_format_5_on(tree):
+    edit(tree / RECORDS / "0.4.0/release.json", '"format": 4', '"format": 5')
+    assert "0.4.0 lacks journal.tar.xz" in complaints(tree)
+
+
 def test_the_record_of_another_release_is_refused(tree):
     shutil.copytree(tree / RECORDS / "0.2.0", tree / RECORDS / "99.0.0")
     assert "release 99.0.0 was written by 0.2.0+f2" in complaints(tree)

@@ -4,6 +4,7 @@
 The numbers are those of release 0.2.0. They are not read from the schema, because the guard of a
 mount is never replaced.
 """
+import errno
 import os
 import socket
 import struct
@@ -50,6 +51,21 @@ def receive(link):
     """Returns None when the other end has closed."""
     message, fds, _, _ = socket.recv_fds(link, 1 << 16, 32)
     return Packet(message, fds) if message else None
+
+
+def copy_memory(source, target):
+    """Between descriptors. It keeps the holes, which are most of a journal."""
+    os.ftruncate(target, os.fstat(source).st_size)
+    end = 0
+    while True:
+        try:
+            start = os.lseek(source, end, os.SEEK_DATA)
+        except OSError as error:
+            if error.errno == errno.ENXIO:
+                return
+            raise
+        end = os.lseek(source, start, os.SEEK_HOLE)
+        os.pwrite(target, os.pread(source, end - start, start), start)
 
 
 def start_client(program, arguments):

@@ -8,6 +8,7 @@ import urllib.request
 from accepted_inputs import lines_of
 from lab import sh, until
 from stored_cluster import CLUSTER, MOUNT, cli, query
+from stored_format_5 import caching_mount
 
 HTTP_PORTS = {"metad": 19501, "chunkd": 19601}
 FOLLOWER = "/etc/lumeofs/follower"
@@ -68,9 +69,9 @@ def routes():
             yield f"route {role} {method} {path}", set(arguments)
 
 
-def metrics():
+def metrics(mount=""):
     names = set()
-    for name, labels in re.findall(r"^(\w+)(\{.*\})? ", cli("metrics"), re.M):
+    for name, labels in re.findall(r"^(\w+)(\{.*\})? ", cli(f"metrics {mount}"), re.M):
         names.update([name, *(f"{name}:{label}" for label in re.findall(r'(\w+)="', labels))])
     return names
 
@@ -104,5 +105,9 @@ def all_outputs(releases, build):
     with (MOUNT / "tree/data").open("r+b") as file:  # so that request metrics have samples
         file.write(file.read())
     sh(f"lumeofs sync {MOUNT}")
-    return {"symbols": set(symbols.split()), "metrics": metrics(), **dict(routes()),
-            **dict(documented_responses()), **command_outputs(releases)}
+    found = {"symbols": set(symbols.split()), "metrics": metrics(), **dict(routes()),
+             **dict(documented_responses())}
+    if not (CLUSTER / "cache").exists():  # before 0.5.0
+        return found | command_outputs(releases)
+    with caching_mount():
+        return found | {"mount metrics": metrics("mnt")} | command_outputs(releases)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The local cluster of the fixtures: its location, sample files and observable contents."""
+import errno
 import hashlib
 import json
 import os
@@ -72,7 +73,7 @@ def cli(command, **expectations):
 
 
 def query(command):
-    directory = "" if "--dir" in command else f"--dir {CLUSTER}"
+    directory = "" if "--dir" in command or "--mine" in command else f"--dir {CLUSTER}"
     result = subprocess.run(f"lumeofs {command} --json {directory}", shell=True, text=True,
                             capture_output=True, timeout=120)
     assert result.stdout, f"{command}: {result.stderr}"
@@ -143,6 +144,15 @@ def digest(path):
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
+def opens(path):
+    try:
+        path.open("rb").close()
+    except OSError as error:
+        assert error.errno == errno.EIO, error
+        return False
+    return True
+
+
 def describe_tree(root, extra_fields=()):
     entries, first_links = {}, {}
     for path in [root, *sorted(root.rglob("*"))]:
@@ -154,6 +164,8 @@ def describe_tree(root, extra_fields=()):
                            for key in os.listxattr(path, follow_symlinks=False)}
         if stat.S_ISLNK(status.st_mode):
             entry["target"] = os.readlink(path)
+        elif path.name == "incomplete":
+            entry["opens"] = opens(path)
         elif stat.S_ISREG(status.st_mode):
             entry["sha256"] = digest(path)
     return entries

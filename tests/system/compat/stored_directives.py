@@ -4,6 +4,7 @@
 The archive has only one metad's data, so no chunkd or client can recreate or complete a directive.
 Two kinds stop all service; each has a further data directory.
 """
+import datetime
 import json
 import lzma
 import os
@@ -141,6 +142,27 @@ EFFECTS = {
 }
 
 
+def with_hours_left(found):
+    """Replaces the date of each deadline. One that has not yet followed the clock fails."""
+    if isinstance(found, list):
+        return [with_hours_left(item) for item in found]
+    if not isinstance(found, dict):
+        return found
+    result = dict(found)
+    for key in filter(found.get, ("until_at", "muted_until_at", "locked_until_at")):
+        left = (datetime.datetime.fromisoformat(result.pop(key))
+                - datetime.datetime.now(datetime.timezone.utc))
+        assert abs(left.days) < 365, found
+        result[key.removesuffix("at") + "hours"] = round(left.total_seconds() / 3600)
+    return result
+
+
+def effect_in(release, effect):
+    """From format 5 on, deadlines keep their remaining time through steps of the clock and
+    downtime. That takes the stored offset of the retention clock, which is 80 years here."""
+    return with_hours_left(effect()) if format_of(release) >= 5 else effect()
+
+
 def observe(effect, attempt):
     """An effect that changes the state waits by itself, and is observed once."""
     changes = effect in (session_that_is_not_awaited, speed_that_a_volume_follows)
@@ -194,7 +216,8 @@ def check(release):
     for state, effects in EFFECTS.items():
         with running(state):
             for kind in filter(expected.__contains__, effects):
-                observe(effects[kind], lambda: has_effect(kind, effects[kind](), expected[kind]))
+                observe(effects[kind], lambda: has_effect(kind, effect_in(release, effects[kind]),
+                                                          expected[kind]))
 
 
 def jump_ahead(years):
@@ -373,8 +396,8 @@ def record_effects(release):
     kinds, found = unpack_complete(release), {}
     for state, effects in EFFECTS.items():
         with running(state):
-            found.update({kind: observe(effect, effect) for kind, effect in effects.items()
-                          if kind in kinds})
+            found.update({kind: observe(effect, lambda: effect_in(release, effect))
+                          for kind, effect in effects.items() if kind in kinds})
     unobserved = [kind for kind in kinds if not found.get(kind)]
     assert not unobserved, f"EFFECTS shows nothing for {unobserved}"
     stored_cluster.write_record(release, "directives.json", found)

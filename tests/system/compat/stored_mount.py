@@ -7,6 +7,7 @@ for /dev/fuse. A real kernel could not know the recorded handles.
 import fcntl
 import itertools
 import json
+import mmap
 import os
 import signal
 import socket
@@ -22,9 +23,10 @@ from stored_cluster import CLUSTER, HERE, MOUNT, cli, format_of, sample_data
 TAPPED = CLUSTER / "guard"
 HANDED = CLUSTER / "handed"
 OPEN_FILES = {"plain": os.O_RDONLY, "unlinked": os.O_RDWR, "appended": os.O_RDWR | os.O_APPEND,
-              "tree/.snap/first/past": os.O_RDONLY, "tree": os.O_RDONLY, "locked": os.O_RDWR}
+              "tree/.snap/first/past": os.O_RDONLY, "tree": os.O_RDONLY, "locked": os.O_RDWR,
+              "mapped": os.O_RDWR}
 FUSE_READ, FUSE_WRITE, FUSE_FSYNC, FUSE_READDIR, FUSE_SETLK, FUSE_SETLKW = 15, 16, 20, 28, 32, 33
-FUSE_LK_FLOCK = 1
+FUSE_LK_FLOCK = FUSE_WRITE_CACHE = 1
 PATIENCE_SECONDS = 120
 
 
@@ -53,8 +55,9 @@ def record_guard_messages(release, build):
 
 
 def open_files():
+    """Returns the descriptors by name, and a mapping that the caller must keep."""
     (HANDED / "tree").mkdir()
-    for name in ("plain", "unlinked", "appended", "tree/past", "locked"):
+    for name in ("plain", "unlinked", "appended", "tree/past", "locked", "mapped"):
         (HANDED / name).write_bytes(contents(name))
     sh(f"cd {HANDED}/tree; mkdir .snap/first; rm past; touch present")
     fds = {name: os.open(HANDED / name, flags) for name, flags in OPEN_FILES.items()}
@@ -64,15 +67,19 @@ def open_files():
     fcntl.lockf(fds["locked"], fcntl.LOCK_EX, 10)
     waiter = subprocess.Popen(["flock", HANDED / "locked", "true"])
     until(lambda: f"{waiter.pid}" in cli("client locks"))
+    mapping = mmap.mmap(fds["mapped"], 0)
+    mapping[:6] = b"stored"
+    return fds, mapping
 
 
-def describe_state():
+def describe_state(release):
     """The numbers that the kernel knew. Handles are numbered in the order of their opens."""
     sh(f"flatc --json --strict-json --raw-binary --root-type lumeofs.wire.SavedMount "
        f"{TOP}/schema/handover.fbs -- guard/state.memory")
     state = json.loads(Path("state.json").read_text())
     handles = sorted((one["id"], one["ino"]) for one in state["client"]["handles"])
     assert len(handles) == len(OPEN_FILES) + 1, handles  # with the waiter's
+    assert format_of(release) < 5 or any(one.get("has_pages") for one in state["client"]["handles"])
     (_, opcode, unique), = (struct.unpack_from("<IIQ", bytes(one["bytes"]))
                             for one in state["requests"])
     assert opcode == FUSE_SETLKW
@@ -84,12 +91,12 @@ def describe_state():
 def record(release, build):
     record_guard_messages(release, build)
     mount_and_install_tap(release, build)
-    open_files()
+    _files = open_files()  # noqa: F841
     Path("guard/hold").touch()
     subprocess.Popen(["lumeofs", "upgrade", "mount", HANDED])
     until(lambda: not Path("guard/hold").exists())
     stored_cluster.crash()
-    Path("guard/kernel.json").write_text(json.dumps(describe_state()))
+    Path("guard/kernel.json").write_text(json.dumps(describe_state(release)))
     sh(f"umount --internal-only --no-canonicalize --lazy {HANDED}; mv guard {TAPPED}")
     stored_cluster.pack(release, "handover")
 
@@ -113,7 +120,8 @@ class Successor:
     @staticmethod
     def memory(name):
         fd = os.memfd_create(name)
-        os.write(fd, (TAPPED / f"{name}.memory").read_bytes())
+        with (TAPPED / f"{name}.memory").open("rb") as file:
+            guard_link.copy_memory(file.fileno(), fd)
         return fd
 
     def replay(self, kind, **descriptors):
@@ -146,8 +154,13 @@ class Successor:
     def read(self, name, opcode=FUSE_READ):
         return self.request(opcode, name, "QI12xI4x", 0, 1 << 16, OPEN_FILES[name])
 
-    def write(self, name, offset, data):
-        self.request(FUSE_WRITE, name, "QI12xI4x", offset, len(data), OPEN_FILES[name], data=data)
+    def write(self, name, offset, data, flags=0):
+        self.request(FUSE_WRITE, name, "QII8xI4x", offset, len(data), flags, OPEN_FILES[name],
+                     data=data)
+
+    def write_back(self, name, offset, page):
+        self.write(name, offset, page, FUSE_WRITE_CACHE)
+        self.request(FUSE_FSYNC, name, "8x")
 
     def append(self, name, offset, data):
         self.write(name, offset, data)
@@ -156,6 +169,10 @@ class Successor:
     def unlock(self, name):
         self.request(FUSE_SETLK, name, "QQQI4xI4x", self.known["flock_owner"], 0, (1 << 63) - 1,
                      fcntl.F_UNLCK, FUSE_LK_FLOCK)
+
+    def kill(self):
+        os.kill(self.pid, signal.SIGKILL)
+        os.waitpid(self.pid, 0)
 
 
 def is_locked(lock):
@@ -186,6 +203,10 @@ def take_over(release):
     for name in ("plain", "unlinked", "tree/.snap/first/past"):
         assert client.read(name) == contents(name), name
     assert b"present" in client.read("tree", FUSE_READDIR)
+    if format_of(release) >= 5:  # the kernel has kept the pages of a mapping
+        mapped = b"stored" + b"again" + contents("mapped")[11:]
+        client.write_back("mapped", 0, mapped[:4096])
+        assert (MOUNT / "mapped").read_bytes() == mapped
     before = contents("appended") + b"before"
     client.append("appended", len(before), b"after")
     assert (MOUNT / "appended").read_bytes() == before + b"after"
@@ -197,14 +218,12 @@ def take_over(release):
     # The release's guard restarts this build, with the ledger that this build wrote.
     before += b"after"
     client.write("appended", len(before), b"unsynced")
-    os.kill(client.pid, signal.SIGKILL)
-    os.waitpid(client.pid, 0)
+    client.kill()
     client = Successor("start_after_crash", ledger)
     client.expect("serving")
     client.replay("done")
     assert client.read("plain") == contents("plain")
     assert (MOUNT / "appended").read_bytes() == before + b"unsynced"
     assert session_of_mount() == client.known["session"] and is_locked(fcntl.lockf)
-    os.kill(client.pid, signal.SIGKILL)
-    os.waitpid(client.pid, 0)
+    client.kill()
     stored_cluster.stop()
