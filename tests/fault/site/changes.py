@@ -23,7 +23,9 @@ def split(path):
 
 
 def events_of(record):
-    """Those that a watch on each user's directory gets."""
+    """Those that a watch on each user's directory gets. A replaced object raises no DELETE."""
+    if record["change"] == "removed" and record["replaced_inode"] == record["inode"]:
+        return []
     sides = {"added": [("CREATE", "path")], "removed": [("DELETE", "path")],
              "renamed": [("MOVED_FROM", "old_path"), ("MOVED_TO", "path")]}[record["change"]]
     events = [(kind, *split(record[side]), record["type"] == "directory") for kind, side in sides]
