@@ -4,6 +4,7 @@
 A snapshot was taken after the last listing without it began, and before the first one with it
 ended. Each user's tree must have a state from that time, and must keep it.
 The locks outlast the schedule's count, so they decide when a snapshot expires.
+Names follow the leader's clock, which steps, so the order is that of their appearance.
 """
 import errno
 import os
@@ -38,7 +39,7 @@ class Snapshots:
             self.update_list()
             if new := sorted(self.changes.keys() - self.checksums.keys()):
                 self.verify_locks()
-                for name in [*new, *sorted(self.checksums)[:1]]:
+                for name in [*new, *list(self.checksums)[:1]]:
                     self.verify_unless_expired(name)
 
     def update_list(self):
@@ -48,14 +49,15 @@ class Snapshots:
         for user in self.users:
             while len(user.history) > 1 and user.history[1].began < self.listed_at:
                 del user.history[0]
-        for name in names - self.changes.keys():
+        for name in sorted(names - self.changes.keys()):
             self.changes[name] = {user: list(user.history) for user in self.users}
             self.lock_ends[name] = self.listed_at + LOCK_SECONDS, time.monotonic() + LOCK_SECONDS
-        for name in sorted(names)[:-KEPT]:
+        order = list(self.changes)
+        for name in [name for name in order if name in names][:-KEPT]:
             if began > self.lock_ends[name][1] + PATIENCE_SECONDS:
                 raise Mismatch(f"the snapshot {name} has not expired")
         for name in self.changes.keys() - names:
-            if (sum(other > name for other in names) < KEPT
+            if (len(names.intersection(order[order.index(name):])) < KEPT
                     or time.monotonic() < self.lock_ends[name][0]):
                 raise Mismatch(f"the snapshot {name} is missing; there are {sorted(names)}")
             del self.changes[name], self.lock_ends[name]
