@@ -4,6 +4,7 @@ import errno
 import itertools
 import os
 import shutil
+import threading
 import time
 from collections import Counter, deque
 
@@ -17,6 +18,7 @@ TRASH_SECONDS = 120
 PROJECTS, FILES_PER_PROJECT = 3, 8
 PART_BYTES = 5 * MIB
 STRANGER = 2001
+UNCACHED_BYTES = 4096  # the metads store such files
 
 
 def expect_refusal(code, operation, *arguments):
@@ -35,13 +37,14 @@ class Load:
     WEIGHTS = {"create": 10, "put": 10, "save": 6, "replace_object": 5, "multipart_upload": 1,
                "append": 8, "overwrite": 8, "transactions": 3, "truncate": 3, "rename": 4,
                "unpack": 2, "restore": 2, "exceed_quota": 1, "read_as_stranger": 1,
-               "read": 30, "list_bucket": 1, "compare_with_log": 6}
+               "read": 30, "list_bucket": 1, "compare_with_log": 6, "rewrite_cached": 4}
 
     def __init__(self, user, own_machine, log, rate, rushing):
         self.rate, self.rushing, self.audited = rate, rushing, 0
         self.user, self.own_machine, self.log, self.dice = user, own_machine, log, user.dice
         self.numbers, self.deleted = itertools.count(), deque(maxlen=20)
         self.operations = self.shuffled_rounds()
+        self.may_write, self.only_reads = True, threading.Event()
 
     def shuffled_rounds(self):
         """Each round has the exact weights, so that chance does not look like growth."""
@@ -51,7 +54,13 @@ class Load:
 
     def step(self):
         try:
-            self.operate(self.rushing.is_set())
+            if self.may_write:
+                self.only_reads.clear()
+                self.operate(self.rushing.is_set())
+            else:
+                self.only_reads.set()
+                self.deleted.clear()  # a full cluster purges the trash
+                self.read(None)
             if (faults := self.user.site.faults) != self.audited:
                 self.user.verify_tree(self.user.site.pick(self.dice))
                 self.audited = faults
@@ -133,10 +142,24 @@ class Load:
 
     def overwrite(self, machine):
         name, content = self.some_file(), self.small_content()
-        offset = self.some_offset(name)
+        self.write_at(machine, name, self.some_offset(name), content)
+
+    def write_at(self, machine, name, offset, content):
         with self.writing(name, offset, content), open(self.path(machine, name), "r+b") as file:
             file.seek(offset)
             file.write(data_of(content))
+
+    def rewrite_cached(self, machine):
+        """Another host has the file in its disk cache. The file keeps its inode and size."""
+        user, name = self.user, self.some_file()
+        reader, size = user.site.pick(self.dice, avoided=machine), size_of(user.model[name])
+        if size <= UNCACHED_BYTES or user.run("warmup", self.path(reader, name)).returncode != 0:
+            return False
+        user.verify_file(reader, name, through_s3=False)
+        content = fresh(self.dice, self.dice.randint(1, size))
+        offset = self.dice.randint(0, size - size_of(content))
+        self.write_at(machine, name, offset, content)
+        user.verify_file(reader, name, through_s3=False)
 
     def transactions(self, machine):
         name = self.some_file()
@@ -229,8 +252,8 @@ class Load:
             expect_refusal(errno.EACCES, open, self.path(machine, self.some_file()))
 
     def read(self, _machine):
-        self.user.verify_file(self.user.site.pick(self.dice),
-                              self.dice.choice(list(self.user.model)), self.dice.random() < 0.3)
+        name = self.dice.choice(list(self.user.model) or ["absent"])
+        self.user.verify_file(self.user.site.pick(self.dice), name, self.dice.random() < 0.3)
 
     def list_bucket(self, machine):
         self.user.verify_bucket_listing(machine)

@@ -3,6 +3,7 @@
 import http.client
 import json
 import os
+import shutil
 import signal
 import ssl
 import time
@@ -10,6 +11,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import gateways
+from clocks import Clock
 from lab import BUILD, make_switch, sh, until
 from tests.support.cluster import daemons
 from tests.support.cluster.disks import ImageDisk
@@ -18,7 +20,8 @@ from tests.support.cluster.network import Host
 PATIENCE_SECONDS = 300
 FENCED_SECONDS = 35  # after these, no request of a silent client can take effect
 LOG_SECONDS = 300  # the retention of the change log
-DISK_MIB, S3_PORT = 2048, 9400
+DISK_MIB, CACHE_MIB, S3_PORT = 2048, 64, 9400
+S3_SKEW_SECONDS = 600  # a gateway refuses requests if its clock is off by over 15 minutes
 # Caches and logs are small, so that they fill early.
 METAD_SETTINGS = {"raft_log_max_size": "1MiB", "database_cache_size": "2MiB"}
 CHUNKD_SETTINGS = {"wal_max_size": "64MiB", "read_cache_size": "2MiB", "gc_keep_percent": 1}
@@ -42,7 +45,7 @@ class Mount(daemons.Mount):
         name = f"{role}{machine.number}"
         point = Path(name).absolute()
         command = machine.site.mount_command(point, f"{MOUNT_OPTIONS},{options}", export)
-        super().__init__(name, machine, point, *machine.with_hostname(), *command)
+        super().__init__(name, machine, point, *machine.prefix, *command)
 
     def start(self):
         super().start()
@@ -82,23 +85,29 @@ class Machine(Host):
     def __init__(self, site, number):
         super().__init__(site.console, f"host{number}", f"10.77.0.{number}/24")
         self.site, self.number = site, number
-        self.disks = [ImageDisk(f"{kind}{number}", DISK_MIB) for kind in ("metad", "ssd", "hdd")]
-        self.metadata, self.flash, self.hard_disk = self.disks
+        self.disks = [ImageDisk(f"{kind}{number}", DISK_MIB)
+                      for kind in ("metad", "ssd", "hdd", "cache")]
+        self.metadata, self.flash, self.hard_disk, self.cache = self.disks
+        self.clock, self.gateway_clock = Clock(self.name), Clock(f"s3-{self.name}")
+        self.prefix = *self.with_hostname(), *self.clock.prefix
         self.metad = site.add_metad(f"metad{number}", self, self.metadata.data, **METAD_SETTINGS)
         self.chunkd = site.add_chunkd(f"chunkd{number}", self, self.flash.data,
                                       self.hard_disk.data, **CHUNKD_SETTINGS)
         for daemon in self.metad, self.chunkd:
-            daemon.command = (*self.with_hostname(), *daemon.command)
+            daemon.command = (*self.prefix, *daemon.command)
         self.is_up, self.failures = False, 0
 
     def add_clients(self):
         key = self.site.create_key(self.name, "--root")
+        options = f"key_file={key},cache_dir={self.cache.data},cache_size={CACHE_MIB}M"
         # On one host, replayed events meet the load and the kills.
-        self.mount = Mount(self, "mount", "/", f"key_file={key}" + ",inotify" * (self.number == 1))
+        self.mount = Mount(self, "mount", "/", options + ",inotify" * (self.number == 1))
         self.mounts, self.root = [self.mount], self.mount.point / "users"
+        self.scratch = self.mount.point / "scratch"
         self.gateway = daemons.Service(
-            f"s3-{self.number}", self, *self.with_hostname(), "lumeofs-s3", "--metads",
-            self.site.addresses(), "--key", self.site.create_key(f"s3-{self.name}", "--gateway"),
+            f"s3-{self.number}", self, *self.with_hostname(), *self.gateway_clock.prefix,
+            "lumeofs-s3", "--metads", self.site.addresses(),
+            "--key", self.site.create_key(f"s3-{self.name}", "--gateway"),
             "--certificate", "/etc/lumeofs/s3.pem", port=S3_PORT)
         self.processes = [self.metad, self.chunkd, self.mount, self.gateway]
 
@@ -119,6 +128,14 @@ class Machine(Host):
     def kill_client(self):
         os.kill(self.mount.client, signal.SIGKILL)
         self.mount.await_new_client()
+        self.site.faults += 1
+
+    def set_clock(self, offset):
+        for part in self.processes:
+            clock = self.gateway_clock if part is self.gateway else self.clock
+            assert all(map(clock.is_used_by, part.pids())), f"{part.name} has the real clock"
+        self.clock.set_offset(offset)
+        self.gateway_clock.set_offset(max(-S3_SKEW_SECONDS, min(offset, S3_SKEW_SECONDS)))
         self.site.faults += 1
 
     def remove_remains(self):
@@ -162,6 +179,7 @@ class Site(daemons.Cluster):
     def __init__(self):
         super().__init__(make_switch("10.77.0.254/24"), Path(BUILD, "bin"), Path("/etc/lumeofs"))
         self.dead_sessions, self.faults, self.failed_at = set(), 0, 0
+        self.may_be_full = False
         os.environ.update(ALLOCATOR_SETTINGS)
         sh("chmod 755 .; mount -t tmpfs run /run")
         self.machines = [Machine(self, number) for number in (1, 2, 3)]
@@ -174,6 +192,7 @@ class Site(daemons.Cluster):
         for one in self.machines:
             for disk, name in (one.flash, "ssd"), (one.hard_disk, "hdd"):
                 sh(f"lumeofs disk class {one.chunkd.node} {disk.data} {name}")
+            sh(f"sync -f {one.cache.data}")  # or a power failure could remove the directory
             one.add_clients()
             one.start_clients()
         until(self.classes_are_known)
@@ -244,6 +263,16 @@ class Site(daemons.Cluster):
     @staticmethod
     def status():
         return query("api GET /cluster/status")
+
+    def problems(self):
+        return {problem["code"] for problem in self.status()["problems"]}
+
+    def free_bytes(self):
+        return shutil.disk_usage(self.survivor.mount.point).free
+
+    def plant_in_trash(self):
+        (removed := self.survivor.mount.point / "removed").write_text("kept for a day")
+        removed.unlink()
 
     def make_leader(self, machine):
         if self.status()["raft"]["leader_id"] != f"master-{machine.number}":

@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import re
 import shutil
 from collections import Counter
 from contextlib import suppress
@@ -11,7 +12,7 @@ from statistics import fmean
 
 from content import MIB
 from lab import sh, until
-from machines import query
+from machines import CACHE_MIB, query
 from tests.support.cluster.processes import resident_bytes
 
 MEMORY_TOLERANCE, SPACE_TOLERANCE, SLACK_MIB = 0.05, 0.10, 1
@@ -83,6 +84,11 @@ class Resources:
         used["hdd"] = sum(shutil.disk_usage(one.hard_disk.path).used for one in machines)
         for name, directory in ("database", "state"), ("raft-log", "raft"):
             used[name] = max(allocated_bytes(one.metadata.data / directory) for one in machines)
+        used["cache"] = allocated_bytes(self.survivor.cache.data)
+        assert used["cache"] <= (CACHE_MIB + SLACK_MIB) * MIB, f"the cache takes {used['cache']}"
+        metrics = sh(f"lumeofs metrics {self.survivor.mount.point}", r"^lumeofs_cache_up\S* 1$")
+        self.counts["hits of the disk cache"] = int(
+            re.search(r"^lumeofs_cache_hits_total\S* (\d+)$", metrics, re.M)[1])
         used["quotas"] = sum(one["used_bytes"] for one in query("quota report")["items"]
                              if one["kind"] == "user")
         self.samples.append({name: size / MIB for name, size in used.items()})
@@ -102,7 +108,7 @@ class Resources:
             print("minute", *(f"{name:>8}" for name in samples[0]), " (mean MiB)")
         means = (fmean(sample[name] for sample in samples) for name in samples[0])
         print(f"{elapsed / 60:6.1f}", *(f"{mean:8.1f}" for mean in means), "",
-              *sorted({problem["code"] for problem in self.site.status()["problems"]}))
+              *sorted(self.site.problems()))
 
     def growth(self):
         tolerances = {part.name: MEMORY_TOLERANCE for part in self.survivor.processes}

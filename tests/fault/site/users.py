@@ -86,7 +86,11 @@ class User:
                 answer = self.s3(machine).call("GET", f"{self.name}/{name}", expect=(200, 404))
                 return {name: answer.body} if answer.status == 200 else {}
             try:
-                return {name: (self.home(machine) / name).read_bytes()}
+                with open(self.home(machine) / name, "rb") as file:
+                    data = file.read()
+                    if self.dice.random() < 0.5:  # the next reading then meets the disk cache
+                        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+                return {name: data}
             except FileNotFoundError:
                 os.stat(self.home(machine))  # fails if the mount is gone
                 return {}
