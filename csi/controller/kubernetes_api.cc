@@ -34,6 +34,12 @@ Status KubernetesApi::check(const ApiAnswer& answer, const std::string& action) 
                               excerpt(answer.json["reason"].text())));
 }
 
+std::string KubernetesApi::escape(const std::string& text) {
+    const std::unique_ptr<char, void (*)(void*)> escaped(curl_easy_escape(nullptr, text.c_str(), 0),
+                                                         curl_free);
+    return escaped.get();
+}
+
 Result<ApiAnswer> KubernetesApi::send(const std::string& method,
                                       const std::string& path,
                                       const Json& json) const {

@@ -21,6 +21,7 @@ public:
                            const Json& json = {}) const;
     // Errc::unavailable with "cannot ACTION: …" unless the answer is a success.
     static Status check(const ApiAnswer& answer, const std::string& action);
+    static std::string escape(const std::string& text);  // for a query
 
 private:
     std::string url_, credentials_;

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "csi/controller/static_volumes.h"
 
-#include <curl/curl.h>
-
 namespace lumeofs::csi {
 
 bool is_static_volume(const StringMap& context) {
@@ -10,20 +8,15 @@ bool is_static_volume(const StringMap& context) {
 }
 
 Result<StringMap> PersistentVolumes::context_of(const std::string& handle) const {
-    const auto escaped = [](const std::string& text) {
-        const std::unique_ptr<char, void (*)(void*)> result(
-            curl_easy_escape(nullptr, text.c_str(), 0), curl_free);
-        return std::string(result.get());
-    };
     // Most are named like their handles, which spares the list of all.
     for (const std::string& filter :
-         {"&fieldSelector=" + escaped("metadata.name=" + handle), std::string()}) {
+         {"&fieldSelector=" + KubernetesApi::escape("metadata.name=" + handle), std::string()}) {
         std::string next;
         do {
-            LFS_ASSIGN(
-                const ApiAnswer page,
-                api.send("GET",
-                         "/api/v1/persistentvolumes?limit=200&continue=" + escaped(next) + filter));
+            LFS_ASSIGN(const ApiAnswer page,
+                       api.send("GET",
+                                "/api/v1/persistentvolumes?limit=200&continue=" +
+                                    KubernetesApi::escape(next) + filter));
             LFS_TRY(KubernetesApi::check(page, "list the PersistentVolumes"));
             for (const Json& volume : page.json["items"].items()) {
                 const Json csi = volume["spec"]["csi"];

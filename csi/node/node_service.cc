@@ -362,7 +362,7 @@ std::string NodeService::measure(const std::string& path,
     if (const std::vector<Json> fences = (*figures)["fences"].items(); !fences.empty()) {
         const std::string command = "lumeofs sync --accept-loss " + shell_word(path);
         return fences.front()["text"].text() + (fences.size() > 1 ? " (and more like it)" : "") +
-               "; check what was written, then replace the pod or run `" + command +
+               "; check what was written, then replace its pods on this node or run `" + command +
                "` in the guard's pod";
     }
     if ((*figures)["changes_lost"].number() > 0)
