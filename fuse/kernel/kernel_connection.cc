@@ -128,6 +128,8 @@ std::unique_ptr<KernelConnection> KernelConnection::adopt(const MountOptions& op
 bool KernelConnection::is_closed() const { return device_ < 0 || is_unmounted(device_); }
 
 void KernelConnection::unmount() {
+    // After a lazy unmount, or below another mount, the path leads to somebody else's file system.
+    if (device_number(options_.mount_point) != number_) return abort();
     if (device_ >= 0 && libfuse_ != nullptr) {
         fuse_session_unmount(libfuse_);  // it closes the device
         device_ = -1;
