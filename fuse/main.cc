@@ -37,6 +37,7 @@
 #include "fuse/inotify/inotify_events.h"
 #include "fuse/kernel/kernel_mount.h"
 #include "fuse/local_files.h"
+#include "fuse/mount_end.h"
 #include "fuse/reach.h"
 #include "fuse/takeover.h"
 
@@ -103,25 +104,13 @@ void write_status(RealLoop& loop, client::Vfs& vfs, const std::string& path) {
     std::fclose(file);
 }
 
-// The kernel can write mapped pages back only while its requests are served.
-void collect_stores(Session& session, RealLoop& loop) {
-    constexpr int kLookMs = 10, kPatienceMs = 60'000;
-    const auto is_collected = std::make_shared<bool>(false);  // the loop's
-    client::Mount& mount = session.vfs().parts();
-    bool waits = loop.run_and_wait(
-        [&] { mount.pages.collect_all_stores([is_collected] { *is_collected = true; }); });
-    for (int waited = 0; waits && waited < kPatienceMs && !session.stopping(); waited += kLookMs) {
-        loop.run_and_wait([&] { waits = !*is_collected && mount.meta().lease_valid(); });
-        if (waits) poll(nullptr, 0, kLookMs);
-    }
-}
-
 // One thread takes the signals, so that no handler runs anywhere.
 void signal_thread(const sigset_t& signals,
                    Session& session,
                    RealLoop& loop,
                    const std::atomic<bool>& ended,
-                   std::atomic<bool>& host_shuts_down) {
+                   std::atomic<bool>& host_shuts_down,
+                   const Task& stop_serving) {
     while (!ended) {
         int number = 0;
         if (sigwait(&signals, &number) != 0) continue;
@@ -133,12 +122,14 @@ void signal_thread(const sigset_t& signals,
             loop.run_and_wait([&] { session.upgrade().start_for_guard(); });
         } else if (number == kGuardDied) {
             LFS_LOG(error, "the guard has died: the mount ends, and its changes are written back");
-            session.stop();
+            const AbortOnDeath watcher(session);
+            if (watcher.is_armed() && !session.stopping()) collect_stores(session, loop);
+            stop_serving();
             session.abort();
         } else {
             if (await_mount_users(ended)) host_shuts_down = true;
             if (!session.stopping()) collect_stores(session, loop);
-            session.stop();
+            stop_serving();
         }
     }
 }
@@ -380,8 +371,16 @@ Status stop_keeping_changes(Session& session,
 int serve(Session& session, RealLoop& loop, GuardLink& guard, const Task& usable) {
     const sigset_t signals = take_signals();
     std::atomic<bool> stopped_serving = false, host_shuts_down = false;
-    std::thread watcher(
-        [&] { signal_thread(signals, session, loop, stopped_serving, host_shuts_down); });
+    std::once_flag stop_flag;
+    const Task stop_serving = [&] {
+        std::call_once(stop_flag, [&] {
+            session.stop();
+            kill_publishing_lock_holders(session, loop);
+        });
+    };
+    std::thread watcher([&] {
+        signal_thread(signals, session, loop, stopped_serving, host_shuts_down, stop_serving);
+    });
     if (!session.options().is_shared) prctl(PR_SET_PDEATHSIG, kGuardDied);
     const Task settle = [&] {
         if (!session.options().foreground) enter_mount_scope(session.options().mount_point);
@@ -401,7 +400,7 @@ int serve(Session& session, RealLoop& loop, GuardLink& guard, const Task& usable
         loop.run_and_wait(
             [&] { cached_for = session.vfs().parts().kernel().until_all() - loop.now(); });
     }
-    session.stop();
+    std::call_once(stop_flag, [&] { session.stop(); });  // or waits for the signal's stop
     guard.send(GuardLink::Kind::stopping);
     poll(nullptr, 0, static_cast<int>(std::max<Nanos>(cached_for, 0) / kMillisecond));
     const Status stopped = stop_keeping_changes(session, loop, host_shuts_down);

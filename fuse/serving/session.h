@@ -72,7 +72,8 @@ public:
     // Takes the kernel's connection out of a packet of the guard, and answers or replays its INIT.
     // After a crash there may be none any more. The session has then stopped.
     Status connect(GuardPacket& packet);
-    void abort();  // the connection; thread-safe
+    void abort();                                         // the connection; thread-safe
+    int abort_file() const { return abort_file_.get(); }  // negative without fusectl
 
     // --- session_ledger.cc; the first three are for the main thread
     // Reads the ledger of a crashed client, and takes over its unanswered requests.

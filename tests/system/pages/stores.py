@@ -5,6 +5,7 @@ import fcntl
 import mmap
 import os
 import random
+import select
 import signal
 import subprocess
 import sys
@@ -30,6 +31,16 @@ for at in range(0, len(pages), 1 << 20):
     pages[at:at + (1 << 20)] = b"x" * (1 << 20)
     print(at + (1 << 20), flush=True)
     at or input()
+"""
+HOLDER = """import fcntl, mmap, os, sys
+file = os.open(sys.argv[1], os.O_RDWR)
+fcntl.lockf(file, int(sys.argv[3]), 1, int(sys.argv[4]))
+if sys.argv[2] == "mapped":
+    pages = mmap.mmap(file, 0)
+    pages[0] = ord("x")
+print("locked", flush=True)
+sys.stdin.read()
+os._exit(0)
 """
 
 
@@ -101,18 +112,67 @@ def write_lease(_lab, _size):
         assert not breaks and fcntl.fcntl(file, fcntl.F_GETLEASE) == fcntl.F_WRLCK
 
 
-def terminated_client(_lab, _size):
-    sh("mkdir ended; head -c 1M /dev/zero >here/stored")
-    client = subprocess.Popen(["lumeofs-fuse", os.environ["LUMEOFS_METADS"], "ended", "-f"])
-    until(lambda: os.path.ismount("ended"))
-    # The flush of a close would write the page back.
-    with subprocess.Popen([sys.executable, "-c", FILLER, "ended/stored", str(MIB)], text=True,
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as program:
-        assert program.stdout.readline()
-        client.terminate()
-        assert client.wait() == 0
-        program.kill()
-    assert Path("there/stored").read_bytes() == b"x" * MIB
+@contextlib.contextmanager
+def ending_mount(name, how):
+    """Yields a function that signals the guard, and waits until the client has exited."""
+    sh(f"mkdir {name}")
+    guard = subprocess.Popen(["lumeofs-fuse", os.environ["LUMEOFS_METADS"], name, "-f"])
+    until(lambda: os.path.ismount(name))
+    client = os.pidfd_open(int(sh(f"pgrep -P {guard.pid}")))
+
+    def end():
+        guard.send_signal(how)
+        assert guard.wait() == (0 if how == signal.SIGTERM else -how)
+        assert select.select([client], [], [], 120)[0]
+
+    yield end
+    os.close(client)
+    sh(f"umount -l {name} || true")
+
+
+def ended_mount(_lab, _size):
+    for how in signal.SIGTERM, signal.SIGKILL:
+        name = how.name
+        sh(f"head -c 1M /dev/zero >here/{name}")
+        # The flush of a close would write the page back.
+        with (ending_mount(name, how) as end,
+              subprocess.Popen([sys.executable, "-c", FILLER, f"{name}/{name}", str(MIB)],
+                               text=True, stdin=subprocess.PIPE,
+                               stdout=subprocess.PIPE) as program):
+            assert program.stdout.readline()
+            end()
+            program.kill()
+        assert Path(f"there/{name}").read_bytes() == b"x" * MIB, name
+
+
+def ended_after_a_lazy_unmount(_lab, _size):
+    """The next mount on that path stays."""
+    with ending_mount("reused", signal.SIGTERM) as end:
+        held = os.open("reused", os.O_PATH)
+        sh("umount -l reused; lumeofs-fuse $LUMEOFS_METADS reused")
+        end()
+        os.close(held)
+        sh("echo kept >reused/successor; grep kept there/successor")
+
+
+def ended_under_a_lock(_lab, _size):
+    """Only a process that would publish stores by its unlock is killed."""
+    for how in signal.SIGTERM, signal.SIGKILL:
+        name = f"locked-{how.name}"
+        sh(f"head -c 4K /dev/zero >here/{name}")
+        with ending_mount(name, how) as end, open(f"there/{name}", "r+b") as other:
+            kinds = ("mapped", fcntl.LOCK_EX), ("mapped", fcntl.LOCK_SH), ("plain", fcntl.LOCK_EX)
+            holders = [subprocess.Popen([sys.executable, "-c", HOLDER, f"{name}/{name}", way,
+                                         str(mode), str(byte)], text=True,
+                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+                       for byte, (way, mode) in enumerate(kinds)]
+            assert all(holder.stdout.readline() for holder in holders)
+            assert os.pread(other.fileno(), 1, 0) == b"x"
+            end()
+            for holder in holders:
+                holder.communicate()
+            statuses = [holder.returncode for holder in holders]
+            assert statuses == [-signal.SIGKILL, 0, 0], (name, statuses)
 
 
 def read_only_volume(_lab, _size):
