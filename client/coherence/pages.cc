@@ -65,8 +65,11 @@ void Pages::admit_fault(const Handle& file,
         };
         files_.find_mapping ? files_.find_mapping(thread, ino, found) : found(std::nullopt);
     };
-    file.inode->pages.are_writes_refused() ? judged(Status(Errc::rofs))
-                                           : quotas_.admit_fault(file.inode, range, judged);
+    if (file.inode->pages.are_writes_refused()) return judged(Status(Errc::rofs));
+    // Until an fsync has reported that, the program would go on with pages that lack its stores.
+    if (file.inode->pages.has_stores() && inodes_.losses().check_handle(file).code() == Errc::nospc)
+        return judged(Status(Errc::nospc));
+    quotas_.admit_fault(file.inode, range, judged);
 }
 
 // A short read lowers the kernel's size, unless an invalidation has overtaken it. The zeros behind

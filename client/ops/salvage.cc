@@ -78,8 +78,8 @@ void Salvage::add(const std::deque<NameLog::Entry>& dropped) {
 
 void Salvage::on_failure(Inode& inode, Errc why) {
     Unwritten& changes = inode.unwritten;
-    if (why == Errc::nospc && !changes.was_closed_early() && changes.dirty_since() >= outage_ended_)
-        return;
+    const bool is_reported = !changes.was_closed_early() && !inode.pages.has_stores();
+    if (why == Errc::nospc && is_reported && changes.dirty_since() >= outage_ended_) return;
     if (changes.take_for_salvage()) add(inode);
 }
 

@@ -3,7 +3,8 @@
 //
 // The staged file then gets the attributes of an existing target and is renamed over it. If that
 // would lose a hard link or an attribute, the target takes over the staged contents instead.
-// If nothing can be staged, the target is rewritten in place, and a local copy undoes an error.
+// If a quota or the permissions let nothing be staged, the target is rewritten in place, and a
+// local copy undoes an error.
 //
 // The target has at every moment its old contents, its new contents, or InodeFlags::kDataPending,
 // with which it cannot be opened.
@@ -84,12 +85,12 @@ private:
     }
 
     // Beside the target, or in the nearest directory above that has room and may be written.
-    Result<std::optional<Opened>> stage_for(const Attr& old) {
+    Result<std::optional<Opened>> stage_for(const Attr& old, bool needs_room) {
         for (stage_ = at_.parent;;) {
             LFS_ASSIGN(const StatFs room, fs_.statfs(stage_));
             const uint64_t free = room.free_bytes + room.trash_bytes;
             // If not even one version fits, the writes report why.
-            if (file_.size <= free || file_.size > free + old.size) {
+            if (!needs_room || file_.size <= free || file_.size > free + old.size) {
                 const Result<Opened> staged = create_unnamed(stage_, 0600, true);
                 if (staged) return std::optional(*staged);
                 if (staged.code() != Errc::acces && staged.code() != Errc::perm)
@@ -106,8 +107,14 @@ private:
             const Opened target,
             keep_open(in_.call<Result<Opened>>(&Vfs::open, old.ino, kWrite | OpenMode::kAsStored)));
         was_incomplete_ = (old.flags & InodeFlags::kDataPending) != 0;
-        LFS_ASSIGN(const std::optional<Opened> place, stage_for(old));
-        if (!place) return file_.is_alone ? rewrite_in_place(target) : Status(Errc::nospc);
+        LFS_ASSIGN(std::optional<Opened> place, stage_for(old, true));
+        const bool lacks_room = !place;
+        if (lacks_room && !file_.is_alone) return Status(Errc::nospc);
+        // Only the writes tell a quota from a full cluster, which could not undo a rewrite.
+        if (lacks_room) {
+            LFS_ASSIGN(place, stage_for(old, false));
+        }
+        if (!place) return rewrite_in_place(target);
         const Opened& staged = *place;
         // Only files of one policy can share chunks, and only root can set one.
         const std::string policy = policy_of(old.ino);
@@ -117,8 +124,13 @@ private:
             has_same_policy =
                 fs_.set_xattr(staged.attr.ino, std::string(kPolicyName), as_view(policy)).is_ok();
         }
-        LFS_TRY(file_.fill(staged.handle));
-        LFS_TRY(sync(staged));
+        Status filled = file_.fill(staged.handle);
+        if (filled.is_ok()) filled = sync(staged);
+        if (lacks_room && filled.code() == Errc::dquot) {
+            LFS_TRY(resize(staged, 0));
+            return rewrite_in_place(target);
+        }
+        LFS_TRY(filled);
         LFS_ASSIGN(const Attr parent, fs_.find({at_.parent, ""}));
         LFS_ASSIGN(const Attr now, in_.call<Result<Attr>>(&Vfs::getattr, old.ino, target.handle));
         const Path hidden(at_.parent, fmt::format(".lumeofs-upload-{:016x}", system_random()));

@@ -211,6 +211,34 @@ TEST_CASE("mapped stores: a page that is written through fails only with its own
     CHECK(t.local.fsync(t.handle).code() == error);
 }
 
+TEST_CASE("mapped stores: a full cluster ends the faults of their program, and they are saved") {
+    SparseMapping t;
+    const auto fault = [&](HandleId through) {
+        const auto read = [&](auto done) { t.local.vfs->read_pages({}, through, {0, 1}, done); };
+        return t.local.wait<ReadData>(read).code();
+    };
+    t.store();
+    t.cluster.fill_chunkds();
+    t.cluster.run_for(3 * kSecond);
+    t.sweep([] {});
+    REQUIRE(t.local.turn([&] { return t.local.vfs->status().recovery_pending != 0; }));
+    CHECK(fault(t.handle) == Errc::nospc);
+
+    t.cluster.empty_disks();
+    SUBCASE("a program that starts again") {
+        CHECK(fault(t.local.open(t.ino)->handle) == Errc::ok);
+    }
+    SUBCASE("a program that syncs") {
+        CHECK(t.local.fsync(t.handle).code() == Errc::nospc);
+        CHECK(fault(t.handle) == Errc::ok);
+    }
+    t.cluster.run_for(kMinute);
+    REQUIRE(t.local.turn([&] { return t.local.vfs->status().recovery_pending == 0; }));
+    const Result<Attr> recovery = t.remote.find(kRootInode, "lost+found-0");
+    REQUIRE(recovery.is_ok());
+    CHECK(t.read_remotely(t.remote.find(recovery->ino, "f")->ino) == t.page);
+}
+
 TEST_CASE("mapped stores: a read-only volume serves pages until a program stores into one") {
     SparseMapping t;
     REQUIRE(t.cluster.admin({"POST", "/synceronly", {{"enable", true}}}).is_ok());
