@@ -44,6 +44,15 @@ Result<Json> await_job(client::RemoteFs& fs, uint64_t id) {
     return job;
 }
 
+Result<client::RemoteFs::Cloned> clone_here(
+    client::RemoteFs& fs, const std::function<Result<client::RemoteFs::Cloned>()>& clone) {
+    fs.end_clones_if(is_interrupted);
+    catch_interrupt();
+    Result<client::RemoteFs::Cloned> cloned = clone();
+    release_interrupt();
+    return cloned;
+}
+
 void print_skipped(const Json& job) {
     const std::vector<Json> named = job["skipped_paths"].items();
     for (const Json& one : named) fmt::print(stderr, "lumeofs: {}\n", printable(one.text()));

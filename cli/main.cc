@@ -42,8 +42,7 @@ static int run_command(const cli::Arguments& typed) {
     return typed.command->run(call);
 }
 
-int main(int argc, char** argv) {
-    const auto typed = cli::parse_arguments(cli::take_arguments({argv + 1, argv + argc}));
+static int run_program(const cli::Arguments& typed) {
     if (typed.exit_status >= 0) {
         std::fputs(typed.text.c_str(), typed.exit_status == 0 ? stdout : stderr);
         return typed.exit_status;
@@ -55,4 +54,12 @@ int main(int argc, char** argv) {
     const int status = cli::run_for_each_path(typed, run_command);
     cli::close_sessions();
     return status;
+}
+
+int main(int argc, char** argv) {
+    const int status =
+        run_program(cli::parse_arguments(cli::take_arguments({argv + 1, argv + argc})));
+    if (status != 0 || (std::fflush(stdout) == 0 && std::ferror(stdout) == 0)) return status;
+    std::fputs("lumeofs: the command has run, but its output could not be written\n", stderr);
+    return 1;
 }

@@ -132,11 +132,12 @@ Result<RemoteFs::Cloned> clone_directory(RemoteFs& fs,
                                          const std::string& from,
                                          const std::string& to) {
     const Result<uint64_t> id = start_job([&] { return fs.start_clone(from, to); });
-    if (id.code() == Errc::opnotsupp) return fs.clone_tree(source, to);
+    const auto clone_tree = [&] { return fs.clone_tree(source, to); };
+    if (id.code() == Errc::opnotsupp) return clone_here(fs, clone_tree);
     if (!id) return id.status().with_context(to);
     LFS_ASSIGN(const Json job, await_job(fs, *id));
     print_skipped(job);
-    if (job["state"].text() == "declined") return fs.clone_tree(source, to);
+    if (job["state"].text() == "declined") return clone_here(fs, clone_tree);
     if (job["state"].text() != "done") return job_failure(job);
     return RemoteFs::Cloned{
         job["bytes"].number(), job["shared_bytes"].number(), {}, job["incomplete_files"].number()};
@@ -263,8 +264,6 @@ int print_file(Call& call) {
         if (!is_file(there)) return Status(Errc::inval, remote + " is not a regular file");
         LFS_TRY(read_remote(
             fs, there.ino, [](View part) { std::fwrite(part.data(), 1, part.size(), stdout); }));
-        if (std::fflush(stdout) != 0 || std::ferror(stdout))
-            return Status(Errc::io, "cannot write the output");
         return 0;
     });
 }
@@ -280,9 +279,9 @@ int clone_file(Call& call) {
         if (const auto there = fs.find(target); there && is_directory(*there))
             target = below(target, name_of_copy(call));
         if (fs.find(target)) return Status(Errc::exist, target + " already exists");
-        LFS_ASSIGN(
-            const RemoteFs::Cloned done,
-            is_tree ? clone_directory(fs, source, remote, target) : fs.clone(remote, target));
+        LFS_ASSIGN(const RemoteFs::Cloned done,
+                   is_tree ? clone_directory(fs, source, remote, target)
+                           : clone_here(fs, [&] { return fs.clone(remote, target); }));
         const int status = tell_of_clone(call, done, target);
         if (is_tree) summarize_change(call, "created", "a clone of " + remote, target);
         return status;

@@ -12,7 +12,7 @@
 
 namespace lumeofs::client {
 
-// `Calls` has call(), as RemoteFs::Inside.
+// `Calls` has call() and check_interrupt(), as RemoteFs::Inside.
 template <typename Calls>
 class DataClone {
 public:
@@ -46,6 +46,7 @@ private:
     Result<uint64_t> copy(uint64_t at, uint64_t end, uint64_t limit) {
         // At least once: a generated file, such as .lumeofs/status, has contents but no size.
         do {
+            LFS_TRY(calls_.check_interrupt());
             LFS_ASSIGN(const uint64_t step,
                        calls_.template call<Result<uint64_t>>(
                            &Vfs::copy_file_range, from_, at, to_.handle, at, limit - at));

@@ -96,6 +96,8 @@ private:
     Cloned cloned_;
 };
 
+void RemoteFs::end_clones_if(bool (*is_interrupted)()) { inside_->is_interrupted = is_interrupted; }
+
 Result<RemoteFs::Cloned> RemoteFs::clone(const std::string& source, const std::string& path) {
     LFS_ASSIGN(const Location at, locate(path));
     Result<Cloned> cloned = FileClone(*this, at.parent, at.name).run(source);

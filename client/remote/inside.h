@@ -27,7 +27,11 @@ struct RemoteFs::Inside {
         loop, std::make_unique<NngTransport>(loop, keys), Prng(system_random())};
     std::unique_ptr<Vfs> vfs;
     Caller caller;
+    bool (*is_interrupted)() = nullptr;
 
+    Status check_interrupt() const {
+        return is_interrupted && is_interrupted() ? Status(Errc::intr) : Status();
+    }
     // Calls `method` of Vfs for `caller`, and waits for the answer.
     template <typename Answer, typename Method, typename... Args>
     Answer call(Method method, const Args&... args) {

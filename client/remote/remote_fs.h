@@ -88,6 +88,8 @@ public:
     // The same of a directory and all below it, as of one moment; for root only (tree_clone.cc).
     // It serves the cases that start_clone() declines.
     Result<Cloned> clone_tree(const Attr& from, const std::string& path);
+    // Both then remove their work and their snapshot, and fail with Errc::intr.
+    void end_clones_if(bool (*is_interrupted)());
     void close(HandleId handle);
 
     // Tree jobs, which the leader runs (leader_jobs.cc). The result is the job's number.

@@ -27,6 +27,8 @@ public:
     Status mark_copies();  // last, because a marked file gets no further name
     Status remove(InodeId dir, const std::string& name);
 
+    Status check_interrupt() const { return in_.check_interrupt(); }
+
     uint64_t bytes = 0, incomplete = 0;
 
 private:
@@ -128,6 +130,7 @@ Status RemoteFs::TreeClone::drop_inherited_acls(InodeId top) {
 }
 
 Status RemoteFs::TreeClone::copy(const Attr& from, InodeId dir, const std::string& name) {
+    LFS_TRY(check_interrupt());
     if (const auto first = linked_.find(from.ino); first != linked_.end())
         return call<Result<Attr>>(&Vfs::link, first->second, dir, name).status();
     LFS_ASSIGN(const Attr made, make_like(from, dir, name));

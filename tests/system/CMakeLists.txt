@@ -30,6 +30,7 @@ lumeo_cluster_test(disks_encryption_long 90 LONG system tests/system/disks/encry
 lumeo_cluster_test(disks_encryption 12 tests/system/disks/encryption
     SKIP a_locked_disk_is_missing new_plain_disks_wait_for_encryption a_cluster_changes_over
     btrfs_without_dev gocryptfs_on_a_mount)
+lumeo_cluster_test(disks_full_cluster 30 tests/system/disks/full_cluster)
 lumeo_cluster_test(disks_late_mounts 30 tests/system/disks/late_mounts)
 lumeo_cluster_test(disks_late_mounts_long 90 LONG system tests/system/disks/late_mounts --long)
 lumeo_cluster_test(disks_late_mounts_no_keys 30 LONG system tests/system/disks/late_mounts --no-keys)
@@ -135,7 +136,7 @@ lumeo_cluster_test(drill 15 env FILES=30 tests/system/backup/run drill)
 lumeo_cluster_test(drill_long 30 LONG system tests/system/backup/run drill)
 
 lumeo_cluster_test(clones_long 55 LONG system tests/system/layouts/clones)
-lumeo_cluster_test(clones 20 tests/system/layouts/clones cp command holes)
+lumeo_cluster_test(clones 20 tests/system/layouts/clones cp command holes interrupt)
 lumeo_cluster_test(coding 35 tests/system/layouts/coding --short 4+2)
 lumeo_cluster_test(coding_long 120 LONG system tests/system/layouts/coding)
 lumeo_cluster_test(owners 30 tests/system/layouts/owners)

@@ -66,6 +66,11 @@ def errors_keep_the_old_version():
     sh(f"install -m 666 old mnt/shared; {mapped} new /shared; cmp new mnt/shared")
 
 
+def unwritten_output_is_an_error():
+    for command in "ls /", "status --json", "cat /long", "token create --name unwritten", "--help":
+        sh(f"seq 100000 >mnt/long; lumeofs {command} >/dev/full", "could not be written", 1)
+
+
 def a_killed_rewrite_cannot_be_opened():
     prepare()
     sh("""mkdir mnt/cut; install -m 666 old mnt/cut/f; cp tiny mnt/cut/whole
@@ -85,4 +90,4 @@ def a_killed_rewrite_cannot_be_opened():
 
 
 PARTS = (replaces_by_rename, keeps_other_names_and_owners, errors_keep_the_old_version,
-         a_killed_rewrite_cannot_be_opened)
+         unwritten_output_is_an_error, a_killed_rewrite_cannot_be_opened)
