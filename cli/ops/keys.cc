@@ -42,7 +42,7 @@ std::string generations_text(const Json& keys) {
 }
 
 // The leader may be in another time zone, so a date is resolved here.
-ApiAnswer ask_about_token(Call& call, std::string_view route) {
+ApiAnswer ask_about_token(Call& call, const std::string& route) {
     if (call["which"].text().starts_with("lfs1."))  // it would stand in the audit log
         return api_error(
             400, "bad_request", "give its id or its name, not the secret", "lumeofs token list");
@@ -147,8 +147,18 @@ int extend_token(Call& call) {
     });
 }
 
+// The order names the key by its ID: in a repetition, the name would mean the new key.
 int replace_token(Call& call) {
-    return call.tell(ask_about_token(call, "POST /tokens/*/replace expires"), [](const Json& key) {
+    const ApiAnswer keys = call.ask("GET /tokens");
+    if (!keys.is_ok()) return call.complain(keys);
+    std::string id = "*";
+    for (const Json& key : keys.json["items"].items()) {
+        if (key["name"].text() != call["which"].text() || !key["issuer"].is_null()) continue;
+        if (key["state"].text() != "revoked") id = key["id"].text();
+        if (key["state"].text() == "valid") break;
+    }
+    const ApiAnswer answer = ask_about_token(call, "POST /tokens/" + id + "/replace expires");
+    return call.tell(answer, [](const Json& key) {
         fmt::print(stderr,
                    "key {} (\"{}\") created. {}{}\nThen revoke the "
                    "old key: lumeofs token revoke {}\n",

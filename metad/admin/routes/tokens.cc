@@ -404,6 +404,11 @@ void replace_token(Office& at, const ApiRequest& request, const ApiDone& done) {
                               "bad_request",
                               "a server's key or join token cannot be replaced",
                               "lumeofs key rotate"));
+    // The order may be a repetition, after a change of leader.
+    for (const auto& [id, next] : at.leader.state.credentials()) {
+        if (next.replaces == old.id && check_in_force(next, at.leader.loop.wall_now()).is_ok())
+            return done({201, new_token_json(at.leader, *keys, next, at.leader.loop.wall_now())});
+    }
     wire::CredentialT key = new_key(at.leader, request, role);
     key.name = old.name;
     key.replaces = old.id;

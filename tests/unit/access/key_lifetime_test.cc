@@ -46,6 +46,8 @@ TEST_CASE("key lifetime: a session moves only between a key and its replacement"
     Intruder other(c, c.token({{"name", "other"}, {"ro", true}}));
     REQUIRE(before.enter() == Errc::ok);
     const Json made = c.order({"POST", "/tokens/web/replace"}).json;
+    const ApiRequest repetition{"POST", "/tokens/" + made["replaces"].text() + "/replace"};
+    CHECK(c.order(repetition).json["token"].text() == made["token"].text());
     CHECK(made["access"].text() == "ro");
     Intruder after(c, *auth::parse_token(auth::without_metads(made["token"].text())));
     other.session = after.session = before.session;
