@@ -70,9 +70,10 @@ Result<Fields> metadata_to_send(const Request& request, const Fields& stored) {
 
 std::string_view sandbox_for(std::string_view content_type) {
     const std::string type = lower_case(trim(cut(content_type, ';').first));
-    // The PDF viewer has an origin of its own, and fails in a sandbox. After a comma may come a
-    // second type, which a browser prefers.
-    if (type == "application/pdf" && content_type.find(',') == content_type.npos) return "";
+    // After a comma may come a second type, which a browser prefers.
+    if (cut(content_type, ',').second.contains('/')) return "sandbox";
+    // The PDF viewer has an origin of its own, and fails in a sandbox.
+    if (type == "application/pdf") return "";
     // The player is a page that fetches its own URL. It needs the origin, but no script.
     return is_listed(kPlayedTypes, type) ? "sandbox allow-same-origin" : "sandbox";
 }

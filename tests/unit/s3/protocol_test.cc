@@ -271,6 +271,7 @@ TEST_CASE("only a PDF leaves the sandbox, and only a player keeps its origin") {
                              "image/svg+xml",
                              "application/pdf+xml",
                              "application/pdf,text/html",
+                             "video/mp4;a=b, text/html",
                              "application/pdf;a=b,text/html"})
         CHECK_MESSAGE(sandbox_for(type) == "sandbox", type);
 }
