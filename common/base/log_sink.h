@@ -49,6 +49,8 @@ public:
     void count_lost(size_t lines) { lost_ += lines; }
 
 private:
+    static constexpr uintmax_t kFileBytesMax = 256 << 20;
+
     void sink_it_(const spdlog::details::log_msg& line) override {
         if (must_open_.exchange(false)) open_file();
         if (const size_t lost = lost_; lost != 0) {
@@ -65,6 +67,10 @@ private:
         std::error_code shown_by_open;
         std::filesystem::create_directories(std::filesystem::path(options_.file).parent_path(),
                                             shown_by_open);
+        // Nothing may rotate the file, as in a container.
+        std::error_code no_size;
+        if (std::filesystem::file_size(options_.file, no_size) > kFileBytesMax && !no_size)
+            std::filesystem::rename(options_.file, options_.file + ".old", shown_by_open);
         // Without O_NONBLOCK, a FIFO that nobody reads would hold the thread for ever.
         const int opened = open(
             options_.file.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0666);

@@ -66,6 +66,20 @@ TEST_CASE("log: a file that cannot be reopened is reported once, and the old one
     CHECK(text.ends_with(" last\n"));
 }
 
+TEST_CASE("log: a file that nothing rotates is replaced once it exceeds 256 MiB") {
+    const std::string text = logged_by([](const LogOptions& options) {
+        const auto is_replaced_at = [&](uintmax_t bytes) {
+            std::filesystem::resize_file(options.file, bytes);
+            reopen_log();
+            return std::filesystem::remove(options.file + ".old");
+        };
+        if (!is_replaced_at(256 << 20) && is_replaced_at((256 << 20) + 1))
+            log_line(LogLevel::info, "last");
+    });
+    CHECK(text.size() < 100);
+    CHECK(text.ends_with(" last\n"));
+}
+
 TEST_CASE("log: a hung file does not keep a process from logging, reopening or ending") {
     logged_by([](const LogOptions& options) {
         replace_by_fifo(options.file);
