@@ -270,6 +270,10 @@ class Site(daemons.Cluster):
     def free_bytes(self):
         return shutil.disk_usage(self.survivor.mount.point).free
 
+    def allocated_bytes(self):
+        return sum(shutil.disk_usage(disk.path).used
+                   for one in self.machines for disk in (one.flash, one.hard_disk))
+
     def plant_in_trash(self):
         (removed := self.survivor.mount.point / "removed").write_text("kept for a day")
         removed.unlink()
