@@ -129,11 +129,12 @@ bool KernelConnection::is_closed() const { return device_ < 0 || is_unmounted(de
 
 void KernelConnection::unmount() {
     // After a lazy unmount, or below another mount, the path leads to somebody else's file system.
-    if (device_number(options_.mount_point) != number_) return abort();
-    if (device_ >= 0 && libfuse_ != nullptr) {
+    // A look at it after an unmount would make an automounter mount it again.
+    if (is_closed() || device_number(options_.mount_point) != number_) return abort();
+    if (libfuse_ != nullptr) {
         fuse_session_unmount(libfuse_);  // it closes the device
         device_ = -1;
-    } else if (!is_closed()) {
+    } else {
         unmount_kernel(options_);
     }
     abort();

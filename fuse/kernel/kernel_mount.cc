@@ -79,7 +79,8 @@ Result<int> mount_kernel(const MountOptions& options) {
 
 dev_t device_number(const std::string& mount_point) {
     struct statx root = {};  // nothing is asked for, so the kernel answers by itself
-    if (statx(AT_FDCWD, mount_point.c_str(), AT_STATX_DONT_SYNC, 0, &root) != 0) return 0;
+    if (statx(AT_FDCWD, mount_point.c_str(), AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, 0, &root) != 0)
+        return 0;
     return makedev(root.stx_dev_major, root.stx_dev_minor);
 }
 
