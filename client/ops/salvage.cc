@@ -14,6 +14,8 @@
 namespace lumeofs::client {
 namespace {
 
+constexpr size_t kStoreCopiesMax = 256;
+constexpr uint64_t kStoreBytesMax = 1 << 30;
 constexpr Nanos kSalvageRetry = 2 * kSecond;
 constexpr int kSalvageDoublingsMax = 3;  // while the cluster is full
 constexpr uint32_t kOpenWriteOnly = 1;
@@ -78,8 +80,11 @@ void Salvage::add(const std::deque<NameLog::Entry>& dropped) {
 
 void Salvage::on_failure(Inode& inode, Errc why) {
     Unwritten& changes = inode.unwritten;
-    const bool is_reported = !changes.was_closed_early() && !inode.pages.has_stores();
-    if (why == Errc::nospc && is_reported && changes.dirty_since() >= outage_ended_) return;
+    // No call reports the loss of stores, but a program that retries must not fill the memory.
+    const bool saves_stores = inode.pages.has_stores() && queue_.size() < kStoreCopiesMax &&
+                              pending_bytes() < kStoreBytesMax;
+    const bool is_saved = changes.was_closed_early() || saves_stores;
+    if (why == Errc::nospc && !is_saved && changes.dirty_since() >= outage_ended_) return;
     if (changes.take_for_salvage()) add(inode);
 }
 

@@ -239,6 +239,18 @@ TEST_CASE("mapped stores: a full cluster ends the faults of their program, and t
     CHECK(t.read_remotely(t.remote.find(recovery->ino, "f")->ino) == t.page);
 }
 
+TEST_CASE("mapped stores: retries in a full cluster keep a bounded number of copies") {
+    SparseMapping t;
+    t.cluster.fill_chunkds();
+    t.cluster.run_for(3 * kSecond);
+    for (int retry = 0; retry < 300; ++retry) {
+        t.store();
+        t.sweep([] {});
+        REQUIRE(t.local.fsync(t.handle).code() == Errc::nospc);
+    }
+    CHECK(t.local.vfs->status().recovery_pending == 256);
+}
+
 TEST_CASE("mapped stores: a read-only volume serves pages until a program stores into one") {
     SparseMapping t;
     REQUIRE(t.cluster.admin({"POST", "/synceronly", {{"enable", true}}}).is_ok());

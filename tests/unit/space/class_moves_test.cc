@@ -342,6 +342,7 @@ TEST_CASE("classes: the metrics count the waiting chunks of other volumes") {
 
 // As RemoteFs::Inside.
 struct BlockingCalls {
+    static Status check_interrupt() { return {}; }
     template <typename Answer, typename Call, typename... Args>
     Answer call(Call method, const Args&... args) {
         std::optional<Answer> answer;
