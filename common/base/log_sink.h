@@ -69,7 +69,8 @@ private:
                                             shown_by_open);
         // Nothing may rotate the file, as in a container.
         std::error_code no_size;
-        if (std::filesystem::file_size(options_.file, no_size) > kFileBytesMax && !no_size)
+        if (is_regular_file(std::filesystem::symlink_status(options_.file, no_size)) &&
+            std::filesystem::file_size(options_.file, no_size) > kFileBytesMax && !no_size)
             std::filesystem::rename(options_.file, options_.file + ".old", shown_by_open);
         // Without O_NONBLOCK, a FIFO that nobody reads would hold the thread for ever.
         const int opened = open(
