@@ -120,6 +120,7 @@ bool awaits_freed_space(Chunkds& chunkds, std::optional<SpacePressure::Freeing>&
 }
 
 void note_found_space(Chunkds& chunkds) {
+    chunkds.pressure.lacking_since = chunkds.pressure.lacking_at = 0;
     std::optional<SpacePressure::Freeing>& freeing = chunkds.pressure.freeing;
     if (!freeing) return;
     const uint64_t used = used_by_all_nodes(chunkds);
@@ -141,10 +142,23 @@ bool doubts_report(Chunkds& chunkds, ChunkId chunk, const std::vector<uint64_t>&
            now - pressure.doubted.try_emplace(chunk, now).first->second < kReportDoubted;
 }
 
+bool is_trash_a_trickle(const Chunkds& chunkds) {
+    const SpacePressure& pressure = chunkds.pressure;
+    return pressure.lacking_at - pressure.lacking_since > kFreeingAwaited &&
+           chunkds.leader.state.in_trash().bytes < kChunkSize;
+}
+
 bool request_space(Chunkds& chunkds) {
+    SpacePressure& pressure = chunkds.pressure;
+    const Nanos now = chunkds.leader.loop.now();
+    if (pressure.lacking_at == 0 || now - pressure.lacking_at > 3 * kFreeingAwaited)
+        pressure.lacking_since = now;
+    pressure.lacking_at = now;
     if (awaits_freed_space(chunkds)) return true;
-    chunkds.pressure.requested = chunkds.leader.state.in_trash().bytes > 0;
-    return chunkds.pressure.requested;
+    const bool is_empty = chunkds.leader.state.in_trash().bytes == 0;
+    if (is_empty) pressure.lacking_since = pressure.lacking_at = 0;
+    pressure.requested = !is_empty;
+    return !is_empty && !is_trash_a_trickle(chunkds);
 }
 
 }  // namespace lumeofs::metad

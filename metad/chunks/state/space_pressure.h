@@ -19,7 +19,8 @@ struct SpacePressure {
     std::optional<Nanos> freed_at;     // when deletions were last seen pending
     std::map<ChunkId, Nanos> doubted;  // reported as full since then, unlike in the heartbeats
     bool requested = false;            // a write waits for the trash to be purged
-    uint64_t purged_inodes = 0;        // early; reset a day after the last one
+    Nanos lacking_since = 0, lacking_at = 0;  // writes have found no space in this time; 0: none
+    uint64_t purged_inodes = 0;               // early; reset a day after the last one
 };
 
 }  // namespace lumeofs::metad

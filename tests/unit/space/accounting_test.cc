@@ -144,6 +144,30 @@ TEST_CASE_FIXTURE(SmallCluster, "small deletions do not hold up a reservation th
     CHECK(reserved->code() == Errc::nospc);
 }
 
+TEST_CASE_FIXTURE(SmallCluster, "a trickle into the trash does not hold up ENOSPC") {
+    fill_trash(0, 0);
+    const HandleId file = client.create("g")->handle;
+    Namer other{cluster, 8, false};
+    constexpr int kFiles = 400;
+    for (int i = 0; i < kFiles; ++i)
+        REQUIRE(other.file(kRootInode, std::to_string(i), 10'000).is_ok());
+    leave({10, 10, 10});
+    std::optional<Status> synced;
+    for (int i = 0; i < kFiles && !synced; ++i) {
+        REQUIRE(other.unlink(kRootInode, std::to_string(i)).is_ok());
+        if (i == 5) {
+            const auto written = [&](const Result<uint64_t>& count) {
+                if (!count) synced = count.status();
+                if (count) client.vfs->fsync({}, file, false, [&](const Status& s) { synced = s; });
+            };
+            client.vfs->write({}, file, 0, Buffer::copy_of(View(pattern(1, kMiB))), written);
+        }
+        cluster.run_for(kSecond / 8);
+    }
+    REQUIRE(synced.has_value());
+    CHECK(synced->code() == Errc::nospc);
+}
+
 TEST_CASE_FIXTURE(SmallCluster, "the trash is purged as far as needed before ENOSPC") {
     leave({500, 500, 500});
     fill_trash(12, 32 * kMiB);
