@@ -63,6 +63,8 @@ wire::ApplyMutationT batch_command(Leader& leader,
     };
     const Nanos latest = leader.latest_time();
     for (const auto& logged : command.mutation->batch->ops) {
+        // A time from before the clock was set back must not bring the deadlines nearer.
+        if (logged->time_ns > latest + kMinute) logged->time_ns = leader.cluster_time();
         logged->time_ns = std::min(logged->time_ns, latest);
         logged->placements.clear();
         if (const auto* make = logged->op.AsMake(); make && leader.state.has_policies())

@@ -166,5 +166,19 @@ TEST_CASE("clock steps: format 5 repairs the deadlines that an earlier one left 
     CHECK(c.running(1) == "");
 }
 
+TEST_CASE_FIXTURE(Deadlines, "logged changes from before a step back do not shorten a deadline") {
+    begin(0);
+    Namer writer(cluster, 9, default_mount());
+    const InodeId dir = writer.mkdir(kRootInode, "private")->ino;
+    REQUIRE(writer.mkdir(dir, "first").is_ok());
+    const Nanos before = leader().retention_time(), began = cluster.now();
+    REQUIRE(writer.mkdir(dir, "second").is_ok());
+    REQUIRE(writer.vfs->status().changes_logged > 0);
+    step_metad_clocks(cluster, -2 * kHour);
+    REQUIRE(writer.sync_all().is_ok());
+    cluster.run_for(kBeat);
+    CHECK(leader().retention_time() - before < cluster.now() - began + kSecond);
+}
+
 }  // namespace
 }  // namespace lumeofs::client_test
