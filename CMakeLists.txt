@@ -93,6 +93,8 @@ endif()
 # CLI11, spdlog, doctest.
 add_compile_options(-fno-exceptions)
 add_compile_definitions(_FILE_OFFSET_BITS=64)
+# A libstdc++ that was built for glibc before 2.30, as conda-forge's is, times waits by the wall clock.
+add_compile_definitions(_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1)
 if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT LUMEO_SANITIZE AND LUMEO_HARDEN)
     # Distributions may already ask for a higher level, in their flags or in the compiler.
     include(CheckCXXSourceCompiles)

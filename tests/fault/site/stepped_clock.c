@@ -3,9 +3,7 @@
 // The file is mapped, so a change of it is a step. Monotonic clocks stay as they are.
 #define _GNU_SOURCE
 #include <dlfcn.h>
-#include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -15,7 +13,6 @@
 #include <unistd.h>
 
 static int (*real_clock)(clockid_t, struct timespec*);
-static int (*real_wait)(pthread_cond_t*, pthread_mutex_t*, const struct timespec*);
 static const volatile int64_t* offset;
 
 [[gnu::constructor]] static void map_offset() {
@@ -25,7 +22,6 @@ static const volatile int64_t* offset;
     if (mapped == MAP_FAILED) abort();
     close(file);
     offset = mapped;
-    real_wait = dlsym(RTLD_NEXT, "pthread_cond_timedwait");
     real_clock = dlsym(RTLD_NEXT, "clock_gettime");
 }
 
@@ -42,20 +38,4 @@ int gettimeofday(struct timeval* now, void*) {
     clock_gettime(CLOCK_REALTIME, &exact);
     TIMESPEC_TO_TIMEVAL(now, &exact);
     return 0;
-}
-
-// The kernel knows only the real clock. A wakeup each second lets a step move the deadline.
-// A caller that then computes a new one does not feel a step back, as it would a real one.
-int pthread_cond_timedwait(pthread_cond_t* condition,
-                           pthread_mutex_t* mutex,
-                           const struct timespec* deadline) {
-    constexpr time_t monotonic_max = 1'000'000'000;
-    if (deadline->tv_sec < monotonic_max) return real_wait(condition, mutex, deadline);
-    struct timespec soon;
-    real_clock(CLOCK_REALTIME, &soon);
-    ++soon.tv_sec;
-    const struct timespec end = {deadline->tv_sec - *offset, deadline->tv_nsec};
-    if (end.tv_sec <= soon.tv_sec) return real_wait(condition, mutex, &end);
-    const int result = real_wait(condition, mutex, &soon);
-    return result == ETIMEDOUT ? 0 : result;
 }
