@@ -243,7 +243,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "A mount has lost unsynced changes: another client changed the same files during an outage, "
      "its session ended, or a write-back failed.",
      "Files and directories may lack those changes. If no call could report the loss, its author "
-     "is fenced: creations, removals, renames and links fail with EIO.",
+     "is fenced: creations, removals, truncations, renames and links fail with EIO.",
      "Check the output of the programs that ran on that mount. Then write the listed files anew "
      "or remove them, or run `lumeofs sync --accept-loss MOUNTPOINT` on that host as the author "
      "or root. Without a fence, the notice ends after an hour."},
