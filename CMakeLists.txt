@@ -8,7 +8,7 @@
 #   -DLUMEO_HARDEN=OFF                 faster code without hardening, only for the simulation (scripts/dev seeds)
 #   -DLUMEO_PLANTED_BUGS=ON            builds the planted bugs of tests/sim (never for production)
 cmake_minimum_required(VERSION 4.4)
-project(lumeofs VERSION 0.4.0 LANGUAGES C CXX)
+project(lumeofs VERSION 0.5.0 LANGUAGES C CXX)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
     message(FATAL_ERROR "LumeoFS needs GCC 16 or later, and ${CMAKE_CXX_COMPILER} is "
         "${CMAKE_CXX_COMPILER_VERSION}. See \"Compiler\" in CONTRIBUTING.md.")

@@ -5,4 +5,4 @@ resources: [driver.yaml, controller.yaml, node.yaml]
 images:
   - name: lumeofs-csi
     newName: localhost/lumeofs-csi
-    newTag: 0.4.0
+    newTag: 0.5.0

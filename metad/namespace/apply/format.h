@@ -30,7 +30,7 @@ inline constexpr FormatRow kFormats[] = {
      wire::DirectiveKind::snapshot_schedule},
     {wire::CommandOp::ApplyDue, wire::MutationOp::ChangeEntry, wire::DirectiveKind::host},
     {wire::CommandOp::ApplyDue, wire::MutationOp::Closed, wire::DirectiveKind::change_log},
-    {wire::CommandOp::MAX, wire::MutationOp::MAX, wire::DirectiveKind::MAX},
+    {wire::CommandOp::ApplyDue, wire::MutationOp::Closed, wire::DirectiveKind::change_log},
 };
 static_assert(std::size(kFormats) == kNewestFormat + 1 &&
                   kFormats[kNewestFormat].last_command == wire::CommandOp::MAX &&

@@ -2,7 +2,7 @@
 # The driver's image, from build-image.
 image:
   repository: localhost/lumeofs-csi
-  tag: "0.4.0"
+  tag: "0.5.0"
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
