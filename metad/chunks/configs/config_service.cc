@@ -328,7 +328,7 @@ void ConfigService::answer_report(const Report& report) {
     if (row->epoch.value > report.report.epoch || row->is_coded()) return reply_now();
     const NodeId primary = row->members[0];
     const bool about_primary = report.report.node == primary.value;
-    if (lacks_space_for_repair(chunkds_, *row) && !request_space(chunkds_))
+    if (lacks_space_for_repair(chunkds_, *row) && !request_space(chunkds_, row->id))
         return report.done(Status(Errc::nospc, "no chunkd has space to replace a missing replica"));
     if (about_primary && is_of_connection(report.report.errc))
         chunkds_.complaints.note_client(primary);

@@ -73,7 +73,8 @@ RoomMade make_room(Chunkds& chunkds, const ChunkRow& row, const std::vector<uint
         std::any_of(candidates.begin(), candidates.end(), [&chunkds](const Candidate& one) {
             return one.awaited && !chunkds.nodes.at(one.node).full;
         });
-    return {std::nullopt, wait || doubts_report(chunkds, row.id, full) || request_space(chunkds)};
+    return {std::nullopt,
+            wait || doubts_report(chunkds, row.id, full) || request_space(chunkds, row.id)};
 }
 
 bool lacks_space_for_repair(const Chunkds& chunkds, const ChunkRow& row) {

@@ -40,7 +40,7 @@ wire::ApplyCleanupT TrashKeeper::next_cleanup() {
         }
         inodes_ = held.inodes();
         chunkds_.pressure.requested = false;
-        if (!is_trash_a_trickle(chunkds_)) chunkds_.pressure.freeing.reset();
+        chunkds_.pressure.freeing.reset();
         if (held.bytes <= static_cast<uint64_t>(early_.trash_bytes)) early_.trash_bytes = -1;
         if (leader_.state.trash_before(early_.trash_before, 1).empty()) early_.trash_before = 0;
         if (leader_.state.young_trash(early_.young_before, 1).empty()) early_.young_before = 0;

@@ -9,6 +9,7 @@ namespace {
 
 constexpr Nanos kReportDoubted = 3 * kSecond;
 constexpr Nanos kFreeingAwaited = 10 * kSecond;
+constexpr Nanos kWriteAwaits = 3 * kFreeingAwaited;
 // A client repeats a query after 2, 4 and then every 8 seconds, and each try starts its own wait.
 constexpr Nanos kFreeingAwaitedByQuery = 5 * kSecond;
 
@@ -120,7 +121,7 @@ bool awaits_freed_space(Chunkds& chunkds, std::optional<SpacePressure::Freeing>&
 }
 
 void note_found_space(Chunkds& chunkds) {
-    chunkds.pressure.lacking_since = chunkds.pressure.lacking_at = 0;
+    chunkds.pressure.writes.erase(ChunkId{});
     std::optional<SpacePressure::Freeing>& freeing = chunkds.pressure.freeing;
     if (!freeing) return;
     const uint64_t used = used_by_all_nodes(chunkds);
@@ -142,23 +143,23 @@ bool doubts_report(Chunkds& chunkds, ChunkId chunk, const std::vector<uint64_t>&
            now - pressure.doubted.try_emplace(chunk, now).first->second < kReportDoubted;
 }
 
-bool is_trash_a_trickle(const Chunkds& chunkds) {
-    const SpacePressure& pressure = chunkds.pressure;
-    return pressure.lacking_at - pressure.lacking_since > kFreeingAwaited &&
-           chunkds.leader.state.in_trash().bytes < kChunkSize;
-}
-
-bool request_space(Chunkds& chunkds) {
+// Other programs may keep a little space on its way back for ever. A write that gains nothing from
+// that is refused, for long enough that its client's further tries are too.
+bool request_space(Chunkds& chunkds, ChunkId chunk) {
     SpacePressure& pressure = chunkds.pressure;
     const Nanos now = chunkds.leader.loop.now();
-    if (pressure.lacking_at == 0 || now - pressure.lacking_at > 3 * kFreeingAwaited)
-        pressure.lacking_since = now;
-    pressure.lacking_at = now;
+    const uint64_t used = used_by_all_nodes(chunkds), held = chunkds.leader.state.in_trash().bytes;
+    std::erase_if(pressure.writes, [&](const auto& one) {
+        return now - one.second.seen_at > kWriteAwaits ||
+               used + kChunkSize <= one.second.used_bytes;
+    });
+    SpacePressure::Freeing& wait = pressure.writes.try_emplace(chunk, now, now, used).first->second;
+    if (now - wait.progress_at > kWriteAwaits && held < kChunkSize) return false;
+    wait.seen_at = now;
     if (awaits_freed_space(chunkds)) return true;
-    const bool is_empty = chunkds.leader.state.in_trash().bytes == 0;
-    if (is_empty) pressure.lacking_since = pressure.lacking_at = 0;
-    pressure.requested = !is_empty;
-    return !is_empty && !is_trash_a_trickle(chunkds);
+    pressure.requested = held > 0;
+    if (held == 0) pressure.writes.erase(chunk);
+    return pressure.requested;
 }
 
 }  // namespace lumeofs::metad

@@ -27,9 +27,8 @@ void note_found_space(Chunkds& chunkds);
 // A primary reports members as full whose heartbeats show space. Either may be outdated while space
 // is being reclaimed. True: the primary should ask again.
 bool doubts_report(Chunkds& chunkds, ChunkId chunk, const std::vector<uint64_t>& full);
-// Writes have waited for a while, and the trash gains only little between its purges.
-bool is_trash_a_trickle(const Chunkds& chunkds);
-// A write has found no space. True: some may be reclaimed, so the write should wait.
-bool request_space(Chunkds& chunkds);
+// A write to `chunk`, or to a new one, has found no space. True: some may be reclaimed, so it
+// should wait.
+bool request_space(Chunkds& chunkds, ChunkId chunk = {});
 
 }  // namespace lumeofs::metad

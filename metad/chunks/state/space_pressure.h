@@ -16,11 +16,11 @@ struct SpacePressure {
         uint64_t used_bytes = 0;  // at progress_at
     };
     std::optional<Freeing> freeing;
-    std::optional<Nanos> freed_at;     // when deletions were last seen pending
-    std::map<ChunkId, Nanos> doubted;  // reported as full since then, unlike in the heartbeats
-    bool requested = false;            // a write waits for the trash to be purged
-    Nanos lacking_since = 0, lacking_at = 0;  // writes have found no space in this time; 0: none
-    uint64_t purged_inodes = 0;               // early; reset a day after the last one
+    std::map<ChunkId, Freeing> writes;  // the waits of writes, by chunk; none: for a new one
+    std::optional<Nanos> freed_at;      // when deletions were last seen pending
+    std::map<ChunkId, Nanos> doubted;   // reported as full since then, unlike in the heartbeats
+    bool requested = false;             // a write waits for the trash to be purged
+    uint64_t purged_inodes = 0;         // early; reset a day after the last one
 };
 
 }  // namespace lumeofs::metad

@@ -44,7 +44,7 @@ TEST_CASE_FIXTURE(Greedy, "forged batches take the time a minute ahead, and no f
         mutation.batch = std::make_unique<wire::BatchT>();
         auto& logged = mutation.batch->ops.emplace_back(std::make_unique<wire::LoggedOpT>());
         logged->op.Set(about<wire::WriteInlineT>(files[0]));
-        logged->time_ns = clock + kDay;
+        logged->time_ns = clock + (n % 2 == 0 ? kDay : kMinute + n * kSecond);
         REQUIRE(i.send(mutation).errc == 0);
     }
     const Nanos ahead = parts().leader.cluster_time() - parts().leader.loop.wall_now();
