@@ -44,7 +44,9 @@ endif()
 add_compile_options(-ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
 find_program(MOLD mold)
 if(MOLD)
-    add_link_options(-fuse-ld=mold)
+    # Debian 13's mold cannot read the script by which GCC adds libatomic, which nothing here needs.
+    add_link_options(-fuse-ld=mold $<$<LINK_LANG_AND_ID:CXX,GNU>:-fno-link-libatomic>
+        $<$<LINK_LANG_AND_ID:C,GNU>:-fno-link-libatomic>)
 endif()
 
 # -Wno-cpp: Debian 12's Abseil includes <ciso646>, which has a #warning.
