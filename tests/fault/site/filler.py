@@ -26,8 +26,9 @@ class Filler(Worker):
         self.reserves = True
 
     def setup(self):
+        # `lumeofs sync` would report the writes that the last filling has lost.
         self.timed("mkdir", sh, f"install -d -o {UID} -g {UID} {self.directory}; "
-                                f"lumeofs sync {self.directory}")
+                                f"sync {self.directory}")
 
     def step(self):
         if self.reserves:
