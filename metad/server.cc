@@ -225,6 +225,9 @@ Status MetadServer::start(const std::function<void()>& free_port) {
         use_disk();
         if (is_short_of_resources(env_.fs, config_.data_dir))
             for_each_replica([](Replica& one) { one.raft().note_cannot_accept(); });
+        // The state may have come as a snapshot, with no entry after it.
+        if (state().is_bootstrapped())
+            history_.record(raft().cluster(), state().cluster().generation);
         first_->admin().here().history_trouble = history_.retry();
         env_.transport.keep_clients_straight(!service().update_exports().empty());
         for_each_replica([this](Replica& one) { one.checkpoint_if_due(disk_); });
