@@ -144,12 +144,12 @@ def check_losses(lab, dirty, names, holder):
     sh("lumeofs sync crashing", "were lost", 1)
     until(lambda: "CHANGES_LOST" in lab.problems())
     # No call could report the loss of the closed file, so its author is fenced.
-    for call in (lambda: os.unlink("bound/rewritten"), lambda: os.mkdir("bound/later"),
-                 Path("bound/dirty").read_bytes):
+    for call in (lambda: os.unlink("bound/rewritten"), lambda: os.mkdir("bound/later")):
         with fails_with(errno.EIO):
             call()
-    sh("lumeofs sync --accept-loss crashing; mkdir bound/later; rm bound/rewritten")
+    # An fsync has reported the other loss, so that file's synced data stays readable.
     assert Path("bound/dirty").read_bytes().startswith(b"synced")
+    sh("lumeofs sync --accept-loss crashing; mkdir bound/later; rm bound/rewritten")
     # The journal's records are intact, although its sum is wrong.
     for unwritten in " and not", "not synced":
         until(lambda: sh(f"grep -r '{unwritten}' mnt/lost+found-*"))
