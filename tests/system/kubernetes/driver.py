@@ -29,7 +29,8 @@ def deploy():
     for image, client in IMAGES.items():
         kube.import_image(image, f"""cp {BUILD}/bin/lumeofs-csi bin
             cp {BUILD}/bin/{client} bin/lumeofs-fuse; strip bin/lumeofs-*
-            cp --parents /etc/ld.so.cache $(ldd bin/lumeofs-* | grep -oP '\\s\\K/\\S+' | sort -u) .""")
+            cp --parents /etc/ld.so.cache .
+            cp --parents $(ldd bin/lumeofs-* | grep -oP '\\s\\K/\\S+' | sort -u) .""")
     manifests = TOP + "/packaging/kubernetes"
     sh(f"kubectl apply -f {manifests}/driver.yaml")
     create_manager_key()
