@@ -74,25 +74,33 @@ def new_file(name, size):
     return f"here/{name}/file"
 
 
+def refetches(use, directory, size):
+    """The bytes that were fetched again of a new file, by host and operation."""
+    found = {}
+    path = new_file(directory, size)
+    own = KEEP_DATA | OPEN_TO_WRITE | APPEND | OVERWRITE
+    foreign = KEEP_DATA | (OPEN_TO_WRITE | APPEND if use is not open_for_writing else {})
+    with use(path) as read:
+        read()
+        for host, operations in ("here", own), ("there", foreign):
+            for name, command in operations.items():
+                before = received()
+                sh(f"D=$PWD/{host}/{directory}; F=$D/file; {command}")
+                read()
+                if (fetched := received() - before) >= MIB:
+                    found[host, name] = fetched
+        final = read()
+    stored = Path(path.replace("here", "there")).read_bytes()
+    assert final == zlib.crc32(stored[:size] if use is mapped else stored), directory
+    return found
+
+
 def pages_stay(_lab, size):
-    refetched = {}
+    """The kernel may reclaim pages at any time, so a refetch must recur with a second file."""
     for use in closed, kept_open, mapped, open_for_writing:
-        path = new_file(use.__name__, size)
-        own = KEEP_DATA | OPEN_TO_WRITE | APPEND | OVERWRITE
-        foreign = KEEP_DATA | (OPEN_TO_WRITE | APPEND if use is not open_for_writing else {})
-        with use(path) as read:
-            read()
-            for host, operations in ("here", own), ("there", foreign):
-                for name, command in operations.items():
-                    before = received()
-                    sh(f"D=$PWD/{host}/{use.__name__}; F=$D/file; {command}")
-                    read()
-                    if (fetched := received() - before) >= MIB:
-                        refetched[use.__name__, host, name] = fetched
-            final = read()
-        stored = Path(path.replace("here", "there")).read_bytes()
-        assert final == zlib.crc32(stored[:size] if use is mapped else stored), use.__name__
-    assert not refetched, refetched
+        if first := refetches(use, use.__name__, size):
+            second = refetches(use, use.__name__ + "_again", size)
+            assert not first.keys() & second.keys(), (use.__name__, first, second)
 
 
 def changes_are_seen(_lab, _size):
