@@ -194,3 +194,14 @@ def replica_roles(path):
     """Maps each chunkd that stores the file's first chunk to its role."""
     replicas = query(f"file info {path}")["chunks"][0]["replicas"]
     return {replica["node_id"]: replica["role"] for replica in replicas}
+
+
+def second_mount():
+    """Mounts on `mnt`. Returns the guard, the PID of its client, and the session."""
+    guard = subprocess.Popen(["lumeofs-fuse", METADS, "mnt", "-f", "-o",
+                              f"key_file={CLUSTER}/mount.key"])
+    until(lambda: os.path.ismount("mnt"))
+    client = int(sh(f"pgrep -P {guard.pid}"))
+    session, = (one["id"] for one in query("client list")["items"]
+                if one["mount"] == os.path.abspath("mnt"))
+    return guard, client, session

@@ -2,13 +2,12 @@
 """The features of format 4 in a stored cluster: how they are stored, and the check of each."""
 import json
 import os
-import subprocess
 import urllib.request
 from contextlib import suppress
 
 from journals import kill_with_damaged_journal
 from lab import sh, until
-from stored_cluster import CLUSTER, METADS, MOUNT, cli, query, sample_data
+from stored_cluster import CLUSTER, MOUNT, cli, query, sample_data, second_mount
 from stored_format_3 import S3_PORT, s3_client
 
 PHOTO = sample_data("photo", 10)
@@ -18,12 +17,7 @@ AS_USER = "LC_ALL=C setpriv --reuid 4321 --regid 4321 --clear-groups"
 def store_loss_mark():
     """Kills a client that has an overwrite in its memory."""
     sh(f"echo synced >{MOUNT}/marked; lumeofs sync {MOUNT}")
-    guard = subprocess.Popen(["lumeofs-fuse", METADS, "mnt", "-f", "-o",
-                              f"key_file={CLUSTER}/mount.key"])
-    until(lambda: os.path.ismount("mnt"))
-    client = int(sh(f"pgrep -P {guard.pid}"))
-    session, = (one["id"] for one in query("client list")["items"]
-                if one["mount"] == os.path.abspath("mnt"))
+    guard, client, session = second_mount()
     file = os.open("mnt/marked", os.O_WRONLY)
     os.write(file, b"lost")
     with suppress(LookupError):  # up to 0.4.0 there is none, and any kill loses the overwrite

@@ -12,7 +12,7 @@ import sys
 from contextlib import contextmanager
 
 from lab import sh, until
-from stored_cluster import CLUSTER, METADS, MOUNT, cli, query, sample_data
+from stored_cluster import CLUSTER, METADS, MOUNT, cli, sample_data, second_mount
 from stored_format_3 import s3_client
 
 CACHED = sample_data("cached", 300)
@@ -32,12 +32,7 @@ signal.pause()
 def store_losses():
     """Evicts a client that has an output and an overwrite in its memory, and clones both files."""
     sh(f"cd {MOUNT}/losses; touch incomplete; echo synced >marked; lumeofs sync .")
-    guard = subprocess.Popen(["lumeofs-fuse", METADS, "mnt", "-f", "-o",
-                              f"key_file={CLUSTER}/mount.key"])
-    until(lambda: os.path.ismount("mnt"))
-    client = int(sh(f"pgrep -P {guard.pid}"))
-    session, = (one["id"] for one in query("client list")["items"]
-                if one["mount"] == os.path.abspath("mnt"))
+    guard, client, session = second_mount()
     writer = subprocess.Popen([sys.executable, "-c", WRITE_AND_STOP_CLIENT, str(client)],
                               stdout=subprocess.PIPE)
     writer.stdout.readline()
