@@ -154,7 +154,8 @@ bool request_space(Chunkds& chunkds, ChunkId chunk) {
                used + kChunkSize <= one.second.used_bytes;
     });
     SpacePressure::Freeing& wait = pressure.writes.try_emplace(chunk, now, now, used).first->second;
-    if (now - wait.progress_at > kWriteAwaits && held < kChunkSize) return false;
+    if (held >= kChunkSize) wait.progress_at = now;
+    if (now - wait.progress_at > kWriteAwaits) return false;
     wait.seen_at = now;
     if (awaits_freed_space(chunkds)) return true;
     pressure.requested = held > 0;

@@ -168,6 +168,21 @@ TEST_CASE_FIXTURE(SmallCluster, "a trickle into the trash does not hold up ENOSP
     CHECK(synced->code() == Errc::nospc);
 }
 
+TEST_CASE_FIXTURE(SmallCluster, "a refused write waits again for a large file in the trash") {
+    fill_trash(0, 0);
+    REQUIRE(allocate("large", 192).is_ok());
+    leave({10, 10, 10});
+    metad::Chunkds& chunkds = leader().chunkds;
+    REQUIRE(client.unlink(kRootInode, "large").is_ok());
+    REQUIRE(request_space(chunkds));
+    chunkds.pressure.writes.at(ChunkId{}).progress_at -= kMinute;
+    while (cluster_space(chunkds, leader().state.policy_of({}), false).free == 0) {
+        REQUIRE(request_space(chunkds));
+        cluster.run_for(10 * kMillisecond);
+    }
+    CHECK(allocate("retry", 64).is_ok());
+}
+
 TEST_CASE_FIXTURE(SmallCluster, "the trash is purged as far as needed before ENOSPC") {
     leave({500, 500, 500});
     fill_trash(12, 32 * kMiB);
