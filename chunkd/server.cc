@@ -375,9 +375,9 @@ replication::Driver* ChunkdServer::driver(uint32_t group) {
 
 bool ChunkdServer::serving(uint32_t group) { return tenant(group) && tenant(group)->lease_valid(); }
 
-void ChunkdServer::await_mounts(Nanos limit, Task done) {
+void ChunkdServer::await_mounts(ShutdownLimits limits, Task done) {
     admin_->shutdown().begin(
-        chunkd_name(config_.node_id), first_->metad().addresses(), limit, std::move(done));
+        chunkd_name(config_.node_id), first_->metad().addresses(), limits, std::move(done));
 }
 
 Incarnation ChunkdServer::incarnation() const {

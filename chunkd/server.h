@@ -29,6 +29,7 @@
 #include "common/env/file_system.h"
 #include "common/env/loop.h"
 #include "common/env/request_stats.h"
+#include "common/env/shutdown_limits.h"
 #include "common/env/transport.h"
 
 namespace lumeofs {
@@ -78,7 +79,7 @@ public:
     // The first part of start(), alone: for a tool that reads the disks while no chunkd runs.
     Status open_disks();
     // Before a clean stop at a host shutdown: see common/admin/shutdown_wait.h.
-    void await_mounts(Nanos limit, Task done);
+    void await_mounts(ShutdownLimits limits, Task done);
     // Clean stop; `done` (may be empty) when metad knows or half a second later. The object may be
     // destroyed at any time instead: that is a crash.
     void stop(std::function<void()> done);

@@ -281,6 +281,7 @@ void Mount::report(wire::RenewT* renewal) {
     report_load(tracker.stats(), inodes_, renewal);
     renewal->kernel = kernel_release_;
     renewal->restarts = restarts_;
+    renewal->is_host_stopping = is_host_stopping;
     if (why_ignores_syncfs) renewal->ignores_syncfs = why_ignores_syncfs();
     if (report_watch) renewal->watch = std::make_unique<wire::WatchReportT>(report_watch());
     renewal->confirms_stops = true;

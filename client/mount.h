@@ -171,6 +171,7 @@ public:
     LockFence lock_fence{options_, meta_, inodes_, known_names_.log(), leases_, pages, locks};
     std::function<wire::WatchReportT()> report_watch;  // set if the mount raises inotify events
     std::function<std::string()> why_ignores_syncfs;   // set by a mount; "" = it does not
+    bool is_host_stopping = false;                     // see common/admin/shutdown_wait.h
 };
 
 }  // namespace lumeofs::client

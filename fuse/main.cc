@@ -111,10 +111,18 @@ void signal_thread(const sigset_t& signals,
                    const std::atomic<bool>& ended,
                    std::atomic<bool>& host_shuts_down,
                    const Task& stop_serving) {
+    const auto report_shutdown = [&] {
+        if (ended || !is_host_shutting_down()) return false;
+        loop.run_and_wait([&] { session.vfs().parts().is_host_stopping = true; });
+        return true;
+    };
     while (!ended) {
-        int number = 0;
-        if (sigwait(&signals, &number) != 0) continue;
-        if (number == SIGUSR1) {
+        // At a shutdown, a unit gets its signal only after those that are ordered after it.
+        constexpr timespec kCheckHostEvery = {.tv_sec = 20, .tv_nsec = 0};
+        const int number = sigtimedwait(&signals, nullptr, &kCheckHostEvery);
+        if (number < 0) {
+            report_shutdown();
+        } else if (number == SIGUSR1) {
             reopen_log();
         } else if (number == SIGUSR2) {
             write_status(loop, session.vfs(), session.options().status_file);
@@ -127,7 +135,10 @@ void signal_thread(const sigset_t& signals,
             stop_serving();
             session.abort();
         } else {
-            if (await_mount_users(ended)) host_shuts_down = true;
+            if (report_shutdown()) {
+                await_mount_users(ended);
+                host_shuts_down = true;
+            }
             if (!session.stopping()) collect_stores(session, loop);
             stop_serving();
         }
@@ -375,7 +386,7 @@ int serve(Session& session, RealLoop& loop, GuardLink& guard, const Task& usable
     const Task stop_serving = [&] {
         std::call_once(stop_flag, [&] {
             session.stop();
-            kill_publishing_lock_holders(session, loop);
+            kill_mapped_lock_holders(session, loop);
         });
     };
     std::thread watcher([&] {
@@ -533,7 +544,7 @@ int main(int argc, char** argv) {
     if (argc > 1 && argv[1] == std::string_view(lumeofs::shared_mount::kFlag))
         return run_shared_guard({argv, argv + argc});
     if (argc == 2 && argv[1] == std::string_view(kAwaitUsersFlag)) {
-        await_mount_users(false);
+        if (is_host_shutting_down()) await_mount_users(false);
         return 0;
     }
     auto options = parse_mount_options(std::vector<std::string>(argv + 1, argv + argc));

@@ -38,7 +38,7 @@ void collect_stores(Session& session, RealLoop& loop) {
     });
 }
 
-void kill_publishing_lock_holders(Session& session, RealLoop& loop) {
+void kill_mapped_lock_holders(Session& session, RealLoop& loop) {
     const auto uninspected = std::make_shared<size_t>(0);  // the loop's
     loop.run_and_wait([&] {
         client::Mount& mount = session.vfs().parts();

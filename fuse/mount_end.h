@@ -13,7 +13,7 @@ void collect_stores(Session& session, RealLoop& loop);
 
 // After Session::stop(), and before the connection ends. The kernel would then fail the unlock that
 // publishes a process's stores to other mounts, and the process would report a commit (U6).
-void kill_publishing_lock_holders(Session& session, RealLoop& loop);
+void kill_mapped_lock_holders(Session& session, RealLoop& loop);
 
 // A child process that aborts the connection if the calling thread dies, as the guard would.
 // Without it, a killed client could wait for ever in a call to its own mount.

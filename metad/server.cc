@@ -312,11 +312,11 @@ void MetadServer::step_aside(std::function<void()> done) {
     });
 }
 
-void MetadServer::await_mounts(Nanos limit, Task done) {
+void MetadServer::await_mounts(ShutdownLimits limits, Task done) {
     std::vector<std::string> addresses;
     for (const auto& member : raft().status().members) addresses.push_back(member.address);
     first_->admin().shutdown().begin(
-        metad_name(config_.node_id), addresses, limit, std::move(done));
+        metad_name(config_.node_id), addresses, limits, std::move(done));
 }
 
 void MetadServer::stop() {

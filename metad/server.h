@@ -15,6 +15,7 @@
 #include "common/base/prng.h"
 #include "common/env/ballasted_files.h"
 #include "common/env/encryption_gate.h"
+#include "common/env/shutdown_limits.h"
 #include "common/env/side_work.h"
 #include "common/env/transport.h"
 #include "metad/config.h"
@@ -74,7 +75,7 @@ public:
     // `free_port` is called before it listens.
     Status start(const std::function<void()>& free_port = [] {});
     // Before a clean stop at a host shutdown: see common/admin/shutdown_wait.h.
-    void await_mounts(Nanos limit, Task done);
+    void await_mounts(ShutdownLimits limits, Task done);
     // Before a clean stop: a leader hands over, so that nobody waits for an election.
     void step_aside(std::function<void()> done);
     void stop();

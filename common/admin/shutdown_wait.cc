@@ -19,17 +19,18 @@ constexpr Nanos kLeaderlessPatience = 15 * kSecond;
 
 void ShutdownWait::begin(std::string name,
                          const std::vector<std::string>& metads,
-                         Nanos limit,
+                         ShutdownLimits limits,
                          Task stop) {
-    if (limit == 0) return stop();
+    if (limits.total == 0) return stop();
     router_.add("GET /login/stopping", Right::view, [](const ApiRequest&, const ApiDone& done) {
         done({200, {{"stopping", true}}});
     });
     name_ = std::move(name);
     for (const std::string& address : metads) metads_.try_emplace(address);
     stop_ = std::move(stop);
-    leader_heard_at_ = loop_.now();
-    deadline_ = loop_.now() + limit;
+    limits_ = limits;
+    began_at_ = leader_heard_at_ = loop_.now();
+    deadline_ = began_at_ + limits.for_any_mount;
     timer_.repeat(kAskLeaderEvery, [this] { tick(); });
     tick();
 }
@@ -71,15 +72,19 @@ void ShutdownWait::on_answer(const std::string& address, const ApiAnswer& answer
         return;
     }
     leader_heard_at_ = loop_.now();
+    const bool is_extended = answer.json["host_stopping"].flag();
+    const Nanos latest = is_extended ? began_at_ + limits_.total : deadline_;
+    deadline_ = std::min(loop_.now() + limits_.for_any_mount, latest);
     // The delay lets the other waiting servers get this answer too, before the majority is gone.
     if (answer.json["may_stop"].flag()) return finish(reason_.empty() ? 0 : 2 * kAskLeaderEvery);
-    const std::string reason = answer.json["reason"].text();
+    std::string reason = answer.json["reason"].text();
     if (reason.empty()) return;
+    if (is_extended) reason += "; a client's host is shutting down";
     recheck_at_ = loop_.now() + kRecheckNeedEvery;
     if (std::exchange(reason_, reason) != reason)
         LFS_LOG(info,
                 "delaying the shutdown by up to {}: {}",
-                time_text(std::max<Nanos>(0, deadline_ - loop_.now())),
+                time_text(std::max<Nanos>(0, latest - loop_.now())),
                 reason);
 }
 

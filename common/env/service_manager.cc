@@ -18,19 +18,23 @@ bool tell_service_manager(std::string_view state) {
     return sd_notifyf(0, "READY=1\nSTATUS=%s", line.c_str()) > 0;
 }
 
-Nanos claim_shutdown_wait() {
-    constexpr uint64_t kDefaultSeconds = 120;  // systemd gives a service 90 s to stop
+ShutdownLimits claim_shutdown_wait() {
     const char* marker = std::getenv("LUMEOFS_SHUTDOWN_MARKER");
-    if (marker == nullptr || access(marker, F_OK) != 0) return 0;
-    uint64_t seconds = kDefaultSeconds;
+    if (marker == nullptr || access(marker, F_OK) != 0) return {};
+    // A mount waits 15 minutes for its users, and systemd forces a shutdown after 30.
+    ShutdownLimits limits{.for_any_mount = 2 * kMinute, .total = 20 * kMinute};
     if (const char* text = std::getenv("LUMEOFS_SHUTDOWN_WAIT")) {
-        const Result<uint64_t> given = parse_duration_in(text, kSecond);
-        if (given) seconds = std::min<uint64_t>(*given, kDay / kSecond);
-        if (!given) LFS_LOG(warn, "LUMEOFS_SHUTDOWN_WAIT is ignored: {}", given.status().text());
+        if (const Result<uint64_t> seconds = parse_duration_in(text, kSecond)) {
+            limits.total =
+                static_cast<Nanos>(std::min<uint64_t>(*seconds, kDay / kSecond)) * kSecond;
+            limits.for_any_mount = limits.total;
+        } else {
+            LFS_LOG(warn, "LUMEOFS_SHUTDOWN_WAIT is ignored: {}", seconds.status().text());
+        }
     }
-    const Nanos limit = static_cast<Nanos>(seconds) * kSecond;
-    sd_notify(0, fmt::format("EXTEND_TIMEOUT_USEC={}", (limit + kMinute) / kMicrosecond).c_str());
-    return limit;
+    sd_notify(
+        0, fmt::format("EXTEND_TIMEOUT_USEC={}", (limits.total + kMinute) / kMicrosecond).c_str());
+    return limits;
 }
 
 StateTeller::StateTeller(RealLoop& loop, std::function<std::string()> state) : timer_(loop) {

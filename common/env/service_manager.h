@@ -9,6 +9,7 @@
 #include <string>
 
 #include "common/env/real_loop.h"
+#include "common/env/shutdown_limits.h"
 
 namespace lumeofs {
 
@@ -17,7 +18,7 @@ bool tell_service_manager(std::string_view state);
 
 // For a stopping daemon: how long it may wait for mounts. That is 0 unless its unit's ExecStop has
 // found the whole host shutting down. It extends systemd's timeout accordingly.
-Nanos claim_shutdown_wait();
+ShutdownLimits claim_shutdown_wait();
 
 // Tells `state` now, and again whenever it has changed.
 class StateTeller {

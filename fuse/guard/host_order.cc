@@ -124,9 +124,12 @@ void enter_mount_scope(const std::string& mount_point) {
             mount_point);
 }
 
-bool await_mount_users(const std::atomic<bool>& is_unmounted) {
-    if (is_unmounted) return false;
-    if (auto systemd = Systemd::connect(); !systemd || !systemd->is_shutting_down()) return false;
+bool is_host_shutting_down() {
+    std::optional<Systemd> systemd = Systemd::connect();
+    return systemd && systemd->is_shutting_down();
+}
+
+void await_mount_users(const std::atomic<bool>& is_unmounted) {
     const std::string unit = Systemd::own_unit(), slice = login_slice_of(0);
     const bool is_unmount = unit.ends_with(".mount");
     if (is_unmount || is_mount_scope(unit)) {
@@ -135,7 +138,6 @@ bool await_mount_users(const std::atomic<bool>& is_unmounted) {
     } else if (!slice.empty()) {
         poll_until(kLoginPatience, [&] { return is_unmounted || have_logins_ended(slice); });
     }
-    return true;
 }
 
 // The timeout kills this process, so the retry is queued now, behind the unit's job. Its pause lets

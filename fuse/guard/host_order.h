@@ -19,8 +19,9 @@ inline constexpr const char* kAwaitUsersFlag = "--await-users";
 // For a client of root in the background: moves it and its guard out of the login or unit that has
 // mounted, whose end would kill them.
 void enter_mount_scope(const std::string& mount_point);
-// Returns false at once unless the host is shutting down.
-bool await_mount_users(const std::atomic<bool>& is_unmounted);
+bool is_host_shutting_down();
+// For a host that is shutting down.
+void await_mount_users(const std::atomic<bool>& is_unmounted);
 // For a client that waits for the cluster: if its mount unit times out, the unit is started again.
 void retry_mount_unit_on_timeout();
 

@@ -16,8 +16,9 @@ constexpr Nanos kShutdownPollPatience = 2 * kSecond;
 
 // Of all volumes. A volume that does not respond is in both lists.
 struct MountSurvey {
-    std::vector<Json> active;     // may still send changes
-    std::vector<Json> unflushed;  // keep a stop from being complete
+    std::vector<Json> active;       // may still send changes
+    std::vector<Json> unflushed;    // keep a stop from being complete
+    bool is_host_stopping = false;  // that of an active one
 };
 
 class MountList {
@@ -62,6 +63,7 @@ void survey_mounts(Office& at, const std::function<void(const MountSurvey&)>& th
                 for (const Json& one : answer.json["active"].items()) found->active.push_back(one);
                 for (const Json& one : answer.json["unflushed"].items())
                     found->unflushed.push_back(one);
+                found->is_host_stopping |= answer.json["host_stopping"].flag();
                 if (!answer.is_ok()) found->active.emplace_back("volume " + name);
                 // A volume that is still in the previous stop may yet follow the start.
                 const bool follows = answer.json["stopped"].flag() &&
@@ -118,6 +120,7 @@ void list_own_mounts(Office& at, const ApiRequest&, const ApiDone& done) {
     const SessionService& service = at.parts.sessions;
     const auto stop = record::ClusterStop::load(leader.records());
     MountList active, unflushed;
+    bool is_host_stopping = false;
     const auto judge = [&](const LiveSession& session, bool is_dormant) {
         if (session.ending || (stop && has_confirmed_stop(leader, session))) return;
         if (is_dormant && (!stop || service.orphans().processes().is_expendable(session.id)))
@@ -127,6 +130,7 @@ void list_own_mounts(Office& at, const ApiRequest&, const ApiDone& done) {
         if (!row || row->mount == "lumeofs-http" || row->mount == "lumeofs-mirror") return;
         const std::string name = excerpt(row->host + ":" + row->mount);
         if (!is_dormant) active.add(name);
+        is_host_stopping |= !is_dormant && session.traffic.is_host_stopping;
         unflushed.add(name + " (" + why_unconfirmed(leader, session) + ")");
     };
     for (const auto& [id, session] : leader.clients.sessions)
@@ -141,6 +145,7 @@ void list_own_mounts(Office& at, const ApiRequest&, const ApiDone& done) {
           {{"stopped", stop.has_value()},
            {"number", std::to_string(stop ? stop->number : 0)},
            {"active", active.names()},
+           {"host_stopping", is_host_stopping},
            {"unflushed", unflushed.names()}}});
 }
 
@@ -172,13 +177,17 @@ void judge_departure(Office& at, const ApiRequest& request, const ApiDone& done)
         return done(api_error(403, "forbidden", "only a server may ask this"));
     survey_mounts(at, [=, &at](const MountSurvey& mounts) {
         if (mounts.active.empty() || request.arguments["needed"].flag())
-            return done({200, {{"may_stop", mounts.active.empty()}}});
+            return done({200,
+                         {{"may_stop", mounts.active.empty()},
+                          {"host_stopping", mounts.is_host_stopping}}});
         const std::string awaited =
             mounts.active.front().text() + (mounts.active.size() > 1 ? " and others" : "");
         find_why_needed(at, request.arguments["node"].text(), [=](const std::string& why) {
             if (why.empty()) return done({200, {{"may_stop", true}}});
-            done(
-                {200, {{"may_stop", false}, {"reason", awaited + " may still write, and " + why}}});
+            done({200,
+                  {{"may_stop", false},
+                   {"host_stopping", mounts.is_host_stopping},
+                   {"reason", awaited + " may still write, and " + why}}});
         });
     });
 }

@@ -29,6 +29,7 @@ struct ClientTraffic {
     std::string kernel;          // escaped; empty: not a mount
     bool restarts = false;       // after a crash
     std::string ignores_syncfs;  // the cause, escaped
+    bool is_host_stopping = false;
     Counter read, written, operations;
     uint64_t open_files = 0;  // by programs
     uint64_t unwritten_bytes = 0;
@@ -62,6 +63,7 @@ struct ClientTraffic {
         kernel = excerpt(renewal.kernel, kReleaseMax);
         restarts = renewal.restarts;
         ignores_syncfs = excerpt(renewal.ignores_syncfs, kCauseMax);
+        is_host_stopping = renewal.is_host_stopping;
         watch.reset();
         if (renewal.watch) {
             watch = *renewal.watch;

@@ -104,6 +104,20 @@ def ten_reboots_and_five_power_offs(site):
     return campaign(site, 10, 5)
 
 
+def a_slow_service_at_a_power_off(site):
+    """It takes longer than the servers wait for a mount whose host stays on. Its own mount gets
+    no signal until then, and is the only one."""
+    with hosts_with_fstab(site) as hosts:
+        on_all(hosts, lambda host: host.sh("systemctl stop srv-fstab.mount"))
+        hosts[0].sh("systemd-run -u client -p After=network.target -p After=remote-fs-pre.target "
+                    f"lumeofs-fuse {SOURCE} /srv/direct -f")
+        hosts[0].soon("mountpoint /srv/direct")
+        start_writer(hosts[0], "systemd-run -u load -p TimeoutStopSec=5min -p After=client.service "
+                               f"{WRITER} write /srv/ledgers 140 /srv/direct")
+        took = restart(hosts)
+        assert took > 140 and verify(hosts[0]) > 0, took
+
+
 def the_cluster_stops_and_returns_late(site):
     with hosts_with_fstab(site, ",x-systemd.mount-timeout=5") as (one, two, three):
         three.sh("systemd-run sh -c 'exec > /srv/fstab/held; seq 9999; : > /run/held; sleep 1d'")
@@ -146,4 +160,5 @@ def the_mount_of_a_user_outlasts_the_login(site):
 
 
 STEPS = (one_reboot_and_one_power_off, ten_reboots_and_five_power_offs,
-         the_mount_of_a_user_outlasts_the_login, the_cluster_stops_and_returns_late)
+         a_slow_service_at_a_power_off, the_mount_of_a_user_outlasts_the_login,
+         the_cluster_stops_and_returns_late)

@@ -8,6 +8,8 @@
 namespace lumeofs::client_test {
 namespace {
 
+constexpr ShutdownLimits kLimits{.for_any_mount = kMinute, .total = 3 * kMinute};
+
 struct ShutdownSite : Site {
     explicit ShutdownSite(size_t volumes = 0) : Site(3, 3, volumes) { run_for(10 * kSecond); }
 
@@ -16,8 +18,8 @@ struct ShutdownSite : Site {
         const auto exit = [this](sim::Process& server) {
             return [this, &server] { released.push_back(&server); };
         };
-        servers().metad(i).metad->await_mounts(kMinute, exit(servers().metad(i)));
-        servers().chunkd(i).chunkd->await_mounts(kMinute, exit(servers().chunkd(i)));
+        servers().metad(i).metad->await_mounts(kLimits, exit(servers().metad(i)));
+        servers().chunkd(i).chunkd->await_mounts(kLimits, exit(servers().chunkd(i)));
     }
     size_t exits_after(Nanos time) {
         for (const Nanos end = now() + time; now() < end;) {
@@ -81,6 +83,24 @@ TEST_CASE("shutdown: a mount that stays delays the servers only up to the limit"
     for (size_t i = 0; i < 3; ++i) site.shut_down_host(i);
     CHECK(site.exits_after(kMinute - kSecond) == 0);
     CHECK(site.exits_after(2 * kSecond) == 6);
+}
+
+TEST_CASE("shutdown: the servers outlast a slow service on a host that shuts down too") {
+    ShutdownSite site(1);
+    const auto staying = site.mount();
+    const auto client = site.mount("v1");
+    client->vfs->parts().is_host_stopping = true;
+    for (size_t i = 0; i < 3; ++i) site.shut_down_host(i);
+    REQUIRE(site.exits_after(kLimits.for_any_mount + 20 * kSecond) == 0);
+    SUBCASE("which then writes") {
+        REQUIRE(client->write(client->create("file")->handle, 0, pattern(1, 100'000)).is_ok());
+        CHECK(client->status([&](auto done) { client->vfs->stop(20 * kSecond, done); }).is_ok());
+        CHECK(site.exits_after(kLimits.for_any_mount + kSecond) == 6);
+    }
+    SUBCASE("but not one that never ends") {
+        CHECK(site.exits_after(kLimits.total - kLimits.for_any_mount - 21 * kSecond) == 0);
+        CHECK(site.exits_after(2 * kSecond) == 6);
+    }
 }
 
 TEST_CASE("shutdown: nobody waits once the majority is gone") {
