@@ -52,8 +52,10 @@ InodeId NameLog::next_inode() {
     return ino;
 }
 
+// The clock has observed the last time, so it is far behind that only after it was set back.
 Nanos NameLog::next_time() {
-    last_time_ = lumeofs::next_time(last_time_, meta_.cluster_now() + 1);
+    const Nanos now = meta_.cluster_now() + 1;
+    last_time_ = lumeofs::next_time(last_time_ - now > kSecond ? 0 : last_time_, now);
     meta_.observe_time(last_time_);
     return last_time_;
 }

@@ -2,7 +2,6 @@
 """The site's three hosts. Each has a metad, a chunkd with two disks, a mount and an S3 gateway."""
 import http.client
 import json
-import math
 import os
 import shutil
 import signal
@@ -137,7 +136,6 @@ class Machine(Host):
             assert all(map(clock.is_used_by, part.pids())), f"{part.name} has the real clock"
         self.clock.set_offset(offset)
         self.gateway_clock.set_offset(max(-S3_SKEW_SECONDS, min(offset, S3_SKEW_SECONDS)))
-        self.site.clock_set_at = time.monotonic()
         self.site.faults += 1
 
     def remove_remains(self):
@@ -182,7 +180,6 @@ class Site(daemons.Cluster):
         super().__init__(make_switch("10.77.0.254/24"), Path(BUILD, "bin"), Path("/etc/lumeofs"))
         self.dead_sessions, self.faults, self.failed_at = set(), 0, 0
         self.may_be_full = False
-        self.clock_set_at = -math.inf
         os.environ.update(ALLOCATOR_SETTINGS)
         sh("chmod 755 .; mount -t tmpfs run /run")
         self.machines = [Machine(self, number) for number in (1, 2, 3)]

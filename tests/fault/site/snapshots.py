@@ -21,7 +21,6 @@ from states import Mismatch, expect, read_tree
 from users import AUDITOR, acting_as
 
 EVERY_SECONDS, KEPT, LOCK_SECONDS = 60, 2, 200
-UNNOTICED_STEP_SECONDS = 60  # docs/CLOCKS.md
 
 
 class Snapshots:
@@ -59,18 +58,12 @@ class Snapshots:
                 raise Mismatch(f"the snapshot {name} has not expired")
         for name in self.changes.keys() - names:
             if (len(names.intersection(order[order.index(name):])) < KEPT
-                    or self.is_surely_locked(name)):
+                    or time.monotonic() < self.lock_ends[name][0]):
                 raise Mismatch(f"the snapshot {name} is missing; there are {sorted(names)}")
             del self.changes[name], self.lock_ends[name]
             self.checksums.pop(name, None)
             self.counts["snapshots expired"] += 1
         self.listed_at = began
-
-    def is_surely_locked(self, name):
-        earliest = self.lock_ends[name][0]
-        if self.site.clock_set_at > earliest - LOCK_SECONDS - UNNOTICED_STEP_SECONDS:
-            earliest -= UNNOTICED_STEP_SECONDS
-        return time.monotonic() < earliest
 
     def verify_locks(self):
         """Of those that will still be locked after a wait for a failed host."""

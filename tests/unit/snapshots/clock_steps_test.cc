@@ -180,5 +180,28 @@ TEST_CASE_FIXTURE(Deadlines, "logged changes from before a step back do not shor
     CHECK(leader().retention_time() - before < cluster.now() - began + kSecond);
 }
 
+TEST_CASE_FIXTURE(Deadlines,
+                  "a mount that was idle during a step back does not keep its old time") {
+    Namer writer(cluster, 9, default_mount());
+    const auto step_and_correct = [&](Nanos by) {
+        for (const Nanos step : {by, -by}) {
+            step_metad_clocks(cluster, step);
+            cluster.run_for(3 * kBeat);
+        }
+    };
+    const auto change = [&](const char* name) {
+        REQUIRE(writer.mkdir(writer.mkdir(kRootInode, name)->ino, "logged").is_ok());
+        REQUIRE(writer.vfs->status().changes_logged > 0);
+        REQUIRE(writer.sync_all().is_ok());
+    };
+    step_and_correct(90 * kSecond);
+    change("first");
+    step_and_correct(-2 * kHour);
+    const Nanos before = leader().retention_time(), began = cluster.now();
+    change("second");
+    CHECK(leader().clock_lead() < kSecond);
+    CHECK(leader().retention_time() - before < cluster.now() - began + kSecond);
+}
+
 }  // namespace
 }  // namespace lumeofs::client_test
