@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The terms of the model for 10⁹ files (docs/PERFORMANCE.md), measured on one database.
+// The terms of the model for 10⁹ files, measured on one database.
 //
 //     scale_bench fill DIR FILES [small]   files of one chunk on 1,000 chunkds, by real commands;
 //                                          small: without data, and DIR/master-1 to 3 are a cluster
