@@ -29,13 +29,13 @@
 #include "common/env/file_system.h"
 #include "common/env/loop.h"
 #include "common/env/request_stats.h"
-#include "common/env/shutdown_limits.h"
 #include "common/env/transport.h"
 
 namespace lumeofs {
 class Lanes;
 class RpcServer;
 struct RpcServerEvents;
+struct ShutdownLimits;
 namespace auth {
 class TokenKeys;
 }
