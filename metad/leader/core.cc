@@ -44,9 +44,17 @@ int64_t LeaderCore::cluster_time() {
     const Nanos wall = loop.wall_now();
     const Nanos local = loop.now();
     const Nanos elapsed = local - last_time_.local, expected = expected_time(local);
-    last_time_ = {command_time(last_time_.cluster, elapsed, state.last_now_ns(), wall), local};
+    // Only a small adjustment of the wall clock counts as elapsed time. A mount's timestamps do
+    // not, nor does the part of a large step that passes them.
+    const Nanos adjusted = moved_time(moved_time(wall, -last_time_.wall), -elapsed);
+    const Nanos counted = last_time_.cluster == 0     ? kClockStepMin
+                          : adjusted <= kClockStepMin ? std::max<Nanos>(adjusted, 0)
+                                                      : 0;
+    last_time_ = {
+        command_time(last_time_.cluster, elapsed, state.last_now_ns(), wall), local, wall};
     const Nanos step = last_time_.cluster - expected;
-    if (std::abs(step) > kClockStepMin && format().has(Feature::clock_corrections)) {
+    const bool is_step = std::abs(step) > kClockStepMin || step > counted + 2 * kSecond;
+    if (is_step && format().has(Feature::clock_corrections)) {
         clock_offset_ = clock_offset_.value_or(record::ClockOffset::load(records()).offset) + step;
         has_unproposed_step_ = true;
     }

@@ -107,7 +107,7 @@ private:
     Nanos expected_time(Nanos local) const;  // the cluster's, if the clock has not stepped
 
     struct {
-        Nanos cluster = 0, local = 0;
+        Nanos cluster = 0, local = 0, wall = 0;
     } last_time_;
     std::optional<Nanos> clock_offset_;  // once this leader has seen a step
     bool has_unproposed_step_ = false;

@@ -75,7 +75,7 @@ void set_retention_time(Tables& t, Nanos time) {
     time = std::clamp<Nanos>(time, 0, kLatestTime);
     const Nanos before = clock_offset(t), step = moved_time(t.state.now_ns - time, -before);
     // The leader repeats the record until it is applied.
-    if (std::abs(step) < kClockStepMin / 2) return;
+    if (std::abs(step) < kSecond) return;
     mark_changes(t, before, time);
     move_deadlines(t, [step](Nanos) { return step; });
     save_clock_offset(t, t.state.now_ns - time);

@@ -180,27 +180,55 @@ TEST_CASE_FIXTURE(Deadlines, "logged changes from before a step back do not shor
     CHECK(leader().retention_time() - before < cluster.now() - began + kSecond);
 }
 
-TEST_CASE_FIXTURE(Deadlines,
-                  "a mount that was idle during a step back does not keep its old time") {
-    Namer writer(cluster, 9, default_mount());
-    const auto step_and_correct = [&](Nanos by) {
+// A file was made while timestamps were ahead, and the mounts were idle while they went back.
+struct FutureFile : Deadlines {
+    FutureFile() {
+        step_and_correct(70 * kSecond);
+        Namer maker{cluster, 8, false};
+        future = *maker.file(kRootInode, "future", 10);
+        REQUIRE(maker.sync_all().is_ok());
+        change("first");
+        step_and_correct(-2 * kHour);
+        before = leader().retention_time();
+        began = cluster.now();
+    }
+    void step_and_correct(Nanos by) {
         for (const Nanos step : {by, -by}) {
             step_metad_clocks(cluster, step);
             cluster.run_for(3 * kBeat);
         }
-    };
-    const auto change = [&](const char* name) {
+    }
+    void change(const char* name) {
         REQUIRE(writer.mkdir(writer.mkdir(kRootInode, name)->ino, "logged").is_ok());
         REQUIRE(writer.vfs->status().changes_logged > 0);
         REQUIRE(writer.sync_all().is_ok());
-    };
-    step_and_correct(90 * kSecond);
-    change("first");
-    step_and_correct(-2 * kHour);
-    const Nanos before = leader().retention_time(), began = cluster.now();
+    }
+    // By how much deadlines have come nearer than the time that has passed, also for apply.
+    Nanos gain() {
+        cluster.run_for(3 * kBeat);
+        const Nanos stored = metad::record::ClockOffset::load(leader().records()).offset;
+        return std::max(leader().retention_time(), leader().cluster_time() - stored) - before -
+               (cluster.now() - began);
+    }
+
+    Namer writer{cluster, 9, default_mount()};
+    InodeId future;
+    Nanos before = 0, began = 0;
+};
+
+TEST_CASE_FIXTURE(FutureFile, "clock steps: an idle mount does not keep its old time") {
     change("second");
     CHECK(leader().clock_lead() < kSecond);
-    CHECK(leader().retention_time() - before < cluster.now() - began + kSecond);
+    CHECK(gain() < kSecond);
+}
+
+TEST_CASE_FIXTURE(FutureFile, "clock steps: timestamps that run ahead shorten no deadline") {
+    REQUIRE(writer.open(future, 0).is_ok());
+    change("second");
+    REQUIRE(leader().clock_lead() > kMinute / 2);
+    CHECK(gain() < kSecond);
+    step_metad_clocks(cluster, 75 * kSecond);  // less than half a minute past them
+    CHECK(gain() < kSecond);
 }
 
 }  // namespace
