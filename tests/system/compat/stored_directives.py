@@ -57,7 +57,7 @@ def problems(*keys):
 
 
 def speed_that_a_volume_follows():
-    cli("recovery speed fast")
+    cli("recovery speed fast", status=None)  # 1 once it reports the absent chunkds' chunks
     until(lambda: query("recovery status --volume second")["speed"] == "fast")
     return fields("recovery status --volume second", "speed")
 
