@@ -122,7 +122,11 @@ void ChunkClient::learn_node(const wire::NodeAddressT& address) {
     how.silence_max = events_.link_silence;
     how.carries_data = true;
     ConnectorEvents on;
-    on.on_down = [this, id](const Status&) { link_failed(id); };
+    on.on_down = [this, id](const Status&) {
+        auto& lost_at = nodes_.at(id).links_lost_at;
+        lost_at = {loop_.now(), lost_at[0]};
+        link_failed(id);
+    };
     on.on_failure = [this, id](const Status&) { link_failed(id); };
     Transport& express = events_.express_transport ? *events_.express_transport : transport_;
     node.connections = std::make_unique<ChunkConnections>(
@@ -494,7 +498,11 @@ void ChunkClient::renew(
 std::map<InodeId, uint64_t> ChunkClient::unreachable() const {
     std::map<InodeId, uint64_t> nodes;
     for (const auto& [number, write] : writes_) {
-        if (write.unreachable != 0) nodes.emplace(write.ino, write.unreachable);
+        if (write.unreachable == 0) continue;
+        // Over a link that holds again, the write waits for the chunkd, as anyone's would.
+        const Node& node = nodes_.at(write.unreachable);
+        if (!node.connections->is_ready() || loop_.now() - node.links_lost_at[1] < kSessionTimeout)
+            nodes.emplace(write.ino, write.unreachable);
     }
     return nodes;
 }

@@ -14,6 +14,7 @@
 // else is waited out; stop() drops what is left. single-thread: the loop.
 #pragma once
 
+#include <array>
 #include <deque>
 #include <functional>
 #include <map>
@@ -132,8 +133,8 @@ public:
     std::string awaited_write(InodeId ino) const;
     std::string awaited_read(InodeId ino) const;
     bool is_retrying(InodeId ino) const;  // a write of the inode
-    // The files with a write whose link has failed, and which no chunkd has answered since, each
-    // with the chunkd of that link.
+    // The files with an unanswered write whose link is down, or was lost twice within
+    // kSessionTimeout, each with the chunkd of that link.
     std::map<InodeId, uint64_t> unreachable() const;
 
 private:
@@ -143,6 +144,7 @@ private:
         Nanos full_since = 0;   // it has said to all writes since that it has no room
         Nanos full_last = 0;
         Nanos link_failed_at = 0;
+        std::array<Nanos, 2> links_lost_at{};  // the last link that was up, and the one before
         uint64_t disks = 1;
         bool is_local = false;
         std::string zone;

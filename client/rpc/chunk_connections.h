@@ -47,6 +47,7 @@ public:
     void stop();
 
     const std::string& address() const { return options_.address; }
+    bool is_ready() const { return main_.connector.is_ready(); }
     bool is_full_of_reads() const { return main_.reads.is_full(); }
     Nanos last_progress() const;  // of either
 

@@ -317,5 +317,57 @@ TEST_CASE("an open for writing fails if its program loses a lock meanwhile") {
     CHECK(t.await(opened).code() == Errc::io);
 }
 
+// `b` opens a file that `a` must write back first, and no chunkd answers a write.
+struct RecalledWriter : Race {
+    RecalledWriter() {
+        REQUIRE(a.write(file.handle, 0, pattern(1, 100'000)).is_ok());
+        REQUIRE(a.fsync(file.handle).is_ok());
+        REQUIRE(a.write(file.handle, 0, pattern(2, 100'000)).is_ok());
+        on_request = [](const Frame& frame) {
+            return sim::Fate{.lost = is(frame, Method::write_chunk)};
+        };
+        opened = begin<Opened>([&](auto done) { b.vfs->open({}, file.attr.ino, 0, done); });
+        cluster.run_for(kSecond);
+    }
+    void reset_links() {
+        for (size_t i = 0; i < Cluster::kChunkds; ++i)
+            cluster.network.reset_links(a.id, Cluster::chunkd_id(i));
+    }
+
+    const Opened file = *a.create("file");
+    std::shared_ptr<std::optional<Result<Opened>>> opened;
+};
+
+TEST_CASE("a recalled writer whose link has come back keeps its data while its primary waits") {
+    RecalledWriter t;
+    t.reset_links();
+    t.cluster.run_for(3 * kSessionTimeout);
+    CHECK_FALSE(t.opened->has_value());
+    t.on_request = nullptr;
+    REQUIRE(t.await(t.opened).is_ok());
+    CHECK(t.a.fsync(t.file.handle).is_ok());
+    CHECK(t.contents(t.file.attr.ino) == pattern(2, 100'000));
+}
+
+TEST_CASE("a recalled writer that cannot keep a link to its primary lets the other client in") {
+    RecalledWriter t;
+    SUBCASE("no link can be made") {
+        for (size_t i = 0; i < Cluster::kChunkds; ++i)
+            t.cluster.network.block(t.a.id, Cluster::chunkd_id(i));
+        t.reset_links();
+        t.cluster.run_for(2 * kSessionTimeout);
+    }
+    const auto reset_every = [&](Nanos period) {
+        for (Nanos passed = 0; passed < 2 * kSessionTimeout; passed += period) {
+            t.reset_links();
+            t.cluster.run_for(period);
+        }
+    };
+    SUBCASE("each link is reset at once") { reset_every(kSecond / 2); }
+    SUBCASE("each link is reset after a while") { reset_every(10 * kSecond); }
+    REQUIRE(t.opened->has_value());
+    CHECK(t.await(t.opened).is_ok());
+}
+
 }  // namespace
 }  // namespace lumeofs::client_test
