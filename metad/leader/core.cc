@@ -15,6 +15,11 @@
 #include "metad/namespace/records/write_fence.h"
 
 namespace lumeofs::metad {
+namespace {
+
+constexpr Nanos kClockJitter = 2 * kSecond;  // a smaller difference is not worth a record
+
+}  // namespace
 
 LeaderCore::LeaderCore(Loop& loop_in,
                        Consensus& consensus_in,
@@ -53,7 +58,7 @@ int64_t LeaderCore::cluster_time() {
     last_time_ = {
         command_time(last_time_.cluster, elapsed, state.last_now_ns(), wall), local, wall};
     const Nanos step = last_time_.cluster - expected;
-    const bool is_step = std::abs(step) > kClockStepMin || step > counted + 2 * kSecond;
+    const bool is_step = std::abs(step) > kClockStepMin || step > counted + kClockJitter;
     if (is_step && format().has(Feature::clock_corrections)) {
         clock_offset_ = clock_offset_.value_or(record::ClockOffset::load(records()).offset) + step;
         has_unproposed_step_ = true;
@@ -75,7 +80,7 @@ Nanos LeaderCore::recorded_time() const {
 bool LeaderCore::has_unrecorded_step() const {
     if (!clock_offset_) return false;
     const Nanos stored = record::ClockOffset::load(records()).offset;
-    return has_unproposed_step_ || std::abs(*clock_offset_ - stored) > kClockStepMin;
+    return has_unproposed_step_ || std::abs(*clock_offset_ - stored) > kClockJitter;
 }
 
 // A client has its time from the leaders, and an earlier one may have been ahead of this one (N8).

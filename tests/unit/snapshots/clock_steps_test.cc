@@ -227,7 +227,17 @@ TEST_CASE_FIXTURE(FutureFile, "clock steps: timestamps that run ahead shorten no
     change("second");
     REQUIRE(leader().clock_lead() > kMinute / 2);
     CHECK(gain() < kSecond);
+    const auto is_refused = std::make_shared<bool>(false);
+    const auto propose = [&] {
+        leader().propose(metad::record::Maintenance{chunkd(0), 0}.save(),
+                         [=](const Status& status) { *is_refused = status.code() == Errc::busy; });
+    };
+    SUBCASE("the step is recorded at once") {}
+    SUBCASE("too many proposals wait") {
+        while (!*is_refused) propose();
+    }
     step_metad_clocks(cluster, 75 * kSecond);  // less than half a minute past them
+    propose();
     CHECK(gain() < kSecond);
 }
 
