@@ -123,8 +123,8 @@ void ChunkClient::learn_node(const wire::NodeAddressT& address) {
     how.carries_data = true;
     ConnectorEvents on;
     on.on_down = [this, id](const Status&) {
-        auto& lost_at = nodes_.at(id).links_lost_at;
-        lost_at = {loop_.now(), lost_at[0]};
+        Node& lost = nodes_.at(id);
+        lost.previous_link_lost_at = std::exchange(lost.link_lost_at, loop_.now());
         link_failed(id);
     };
     on.on_failure = [this, id](const Status&) { link_failed(id); };
@@ -499,9 +499,10 @@ std::map<InodeId, uint64_t> ChunkClient::unreachable() const {
     std::map<InodeId, uint64_t> nodes;
     for (const auto& [number, write] : writes_) {
         if (write.unreachable == 0) continue;
-        // Over a link that holds again, the write waits for the chunkd, as anyone's would.
+        // One lost link is normal when a chunkd restarts. If the next one stays up, the write is
+        // waiting for the chunkd, and any other client's write would wait too.
         const Node& node = nodes_.at(write.unreachable);
-        if (!node.connections->is_ready() || loop_.now() - node.links_lost_at[1] < kSessionTimeout)
+        if (!node.connections->is_ready() || node.previous_link_lost_at >= write.began)
             nodes.emplace(write.ino, write.unreachable);
     }
     return nodes;

@@ -14,7 +14,6 @@
 // else is waited out; stop() drops what is left. single-thread: the loop.
 #pragma once
 
-#include <array>
 #include <deque>
 #include <functional>
 #include <map>
@@ -133,8 +132,8 @@ public:
     std::string awaited_write(InodeId ino) const;
     std::string awaited_read(InodeId ino) const;
     bool is_retrying(InodeId ino) const;  // a write of the inode
-    // The files with an unanswered write whose link is down, or was lost twice within
-    // kSessionTimeout, each with the chunkd of that link.
+    // The files with an unanswered write whose link is down, or was lost twice since the write
+    // began, each with the chunkd of that link.
     std::map<InodeId, uint64_t> unreachable() const;
 
 private:
@@ -143,8 +142,9 @@ private:
         Nanos avoid_until = 0;  // reads prefer others
         Nanos full_since = 0;   // it has said to all writes since that it has no room
         Nanos full_last = 0;
-        Nanos link_failed_at = 0;
-        std::array<Nanos, 2> links_lost_at{};  // the last link that was up, and the one before
+        Nanos link_failed_at = 0;  // a link was lost, or could not be made
+        Nanos link_lost_at = 0;
+        Nanos previous_link_lost_at = 0;
         uint64_t disks = 1;
         bool is_local = false;
         std::string zone;
