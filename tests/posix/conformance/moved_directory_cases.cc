@@ -7,6 +7,7 @@
 #include <chrono>
 #include <climits>
 #include <cstdio>
+#include <thread>
 
 #include "tests/posix/conformance/framework.h"
 
@@ -42,13 +43,18 @@ std::string working_directory() {
     return getcwd(path, sizeof path) != nullptr ? path : "";
 }
 
-// getcwd follows before `change` returns, but the change waits only 0.5 s for that (docs/POSIX.md).
-// A small run shares a busy machine: there, getcwd may follow later if that wait has run out.
+// getcwd follows before `change` returns, but the change waits only 0.5 s for that, and changes in
+// the 10 s after such a miss do not wait (docs/POSIX.md). A small run shares a busy machine: there,
+// getcwd may follow later in those cases. The 10 s then pass, so the next change is checked fully.
 void expect_followed(const std::string& expected, const std::function<long()>& change) {
     using std::chrono::milliseconds, std::chrono::seconds, std::chrono::steady_clock;
     const auto began = steady_clock::now();
+    static auto no_wait_until = began + seconds(10);  // an earlier case may have had a miss
     expect_ok(change(), "change through the other mount");
-    if (small_run() && steady_clock::now() - began >= milliseconds(500)) {
+    const auto ended = steady_clock::now();
+    if (ended - began >= milliseconds(500)) no_wait_until = ended + seconds(10);
+    if (small_run() && began < no_wait_until && working_directory() != expected) {
+        std::this_thread::sleep_until(no_wait_until);
         while (working_directory() != expected && steady_clock::now() - began < seconds(60))
             usleep(10000);
     }
