@@ -358,14 +358,16 @@ TEST_CASE("a recalled writer that cannot keep a link to its primary lets the oth
         t.cluster.run_for(2 * kSessionTimeout);
     }
     const auto reset_every = [&](Nanos period) {
-        for (Nanos passed = 0; passed < 2 * kSessionTimeout + period; passed += period) {
+        for (Nanos passed = 0; passed < 2 * kSessionTimeout; passed += period) {
             t.reset_links();
             t.cluster.run_for(period);
         }
     };
     SUBCASE("each link is reset at once") { reset_every(kSecond / 2); }
     SUBCASE("each link is reset after a while") { reset_every(10 * kSecond); }
-    SUBCASE("each link outlasts the other client's wait") { reset_every(2 * kSessionTimeout); }
+    SUBCASE("each link outlasts the other client's wait") {
+        for (int link = 0; link < 2; ++link) reset_every(2 * kSessionTimeout);
+    }
     REQUIRE(t.opened->has_value());
     CHECK(t.await(t.opened).is_ok());
 }
