@@ -126,6 +126,7 @@ def run_steps(parser, prepare, functions):
         if subprocess.call(["sh", "-c", "sudo -n true"]) != 0:
             print("skipped: this test needs root or sudo")
             return 77
+        os.environ["PATH"] += ":/usr/sbin"  # a user's lacks it on Debian
         kept = [f"{name}={value}" for name, value in os.environ.items()
                 if re.match("BUILD$|LUMEO_|PATH$|TMPDIR$", name)]
         return subprocess.call(["sudo", "-n", "env", *kept, *sys.argv])
