@@ -134,7 +134,7 @@ def test_without_a_trigger_private_directories_need_an_option(mount, kernel, opt
 def test_changes_are_committed_while_an_arming_is_late(mount, workplace, kernel):
     library, point = workplace / "trigger_points.so", workplace / "point"
     sh(f"cc -shared -fPIC -o {library} {Path(__file__).parent}/trigger_points.c")
-    point.write_bytes(struct.pack("4i", HOLD_AT_FADVISE, 0, 0, 0))
+    point.write_bytes(struct.pack("5i", HOLD_AT_FADVISE, 0, 0, 0, 0))
     client = mount(kernel, preload=library, wrapper=["env", f"TRIGGER_POINT={point}"])
     with open_leased(client) as file:
         try:
@@ -143,7 +143,7 @@ def test_changes_are_committed_while_an_arming_is_late(mount, workplace, kernel)
             assert not has_private_directories(client.path)
         finally:
             with open(point, "r+b") as step:
-                step.write(bytes(16))
+                step.write(bytes(20))
         until(lambda: file.write(DATA) and figures(client)["dirty_bytes"])
         assert_waits(client, file, lambda: LIBC.syncfs(file.fileno()))
 

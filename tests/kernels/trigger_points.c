@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -17,6 +18,7 @@ struct point {
     _Atomic int32_t count;     // of such requests until the step
     _Atomic int32_t at_reply;  // or else as soon as the request is read
     _Atomic int32_t held;      // the process, until the test clears this
+    _Atomic int32_t flushed;   // the kernel's flusher has fired a trigger
 };
 
 static const int32_t kFadvise = -1;  // as an opcode: hold the trigger's thread instead
@@ -46,10 +48,13 @@ ssize_t readv(int fd, const struct iovec* parts, int count) {
     const ssize_t size = syscall(SYS_readv, fd, parts, count);
     const struct fuse_in_header* request = parts[0].iov_base;
     if (size < (ssize_t)sizeof *request || parts[0].iov_len < sizeof *request ||
-        request->len != size || request->opcode != (uint32_t)point->opcode)
+        request->len != size)
         return size;
     if (request->nodeid >> 48 != kTopOfTriggerNodes && request->opcode != FUSE_OPENDIR) return size;
-    if (--point->count != 0) return size;
+    // The close of a trigger sends one too, but from a thread of the client.
+    if (request->opcode == FUSE_SETATTR && tgkill(getpid(), (pid_t)request->pid, 0) != 0)
+        point->flushed = 1;
+    if (request->opcode != (uint32_t)point->opcode || --point->count != 0) return size;
     if (point->at_reply) {
         awaited_reply = request->unique;
     } else {
