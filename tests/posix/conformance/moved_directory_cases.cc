@@ -83,6 +83,9 @@ void getcwd_follows() {
     expect_ok(fchdir(held), "fchdir");
     expect_text(here + "/b/own", working_directory(), "getcwd");
     expect_followed("", [&] { return rmdir((other + "b/own").c_str()); });
+    // Twice, because a small run may excuse the first.
+    expect_ok(chdir((here + "/b/e").c_str()), "chdir");
+    expect_followed("", [&] { return rmdir((other + "b/e").c_str()); });
 }
 
 // The other mount exchanges two directories of different parents. Both paths lead somewhere all the
