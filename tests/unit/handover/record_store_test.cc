@@ -169,7 +169,7 @@ TEST_CASE("random memory of any size is no journal (J1)") {
         Bytes bytes = random_bytes(random, random.below(round % 2 == 0 ? 200 : 2 * kSegmentBytes));
         // Small numbers pass more checks.
         for (size_t i = 0; round % 3 == 0 && i < bytes.size(); ++i)
-            bytes[i] &= i % 4 == 3 ? 0x80 : 1;
+            bytes[i] &= i % 4 == 3 ? uint8_t{0x80} : uint8_t{1};
         CHECK_FALSE(RecordStore::read(bytes).is_whole);
         CHECK_FALSE(JournalContents::read(bytes, false).can_continue());
     }
