@@ -157,6 +157,13 @@ TEST_CASE("1,024 hellos at once hold up no question and no login [94]") {
     raise_file_limit();
     for (const bool are_replayed : {true, false}) {
         Pair pair(Kind::sealed);
+#if defined(__SANITIZE_THREAD__) || defined(__SANITIZE_ADDRESS__)
+        // Instrumented code takes longer than the usual timeout for so many handshakes.
+        pair.server.on([&] {
+            pair.server.transport = std::make_unique<NngTransport>(pair.server.loop, kMinute);
+            pair.server.use_keys(cluster_keys());
+        });
+#endif
         pair.serve(echo());
         std::vector<Bytes> hellos(Doorway::kMaxWaiting, true_hello());
         if (!are_replayed) std::ranges::generate(hellos, true_hello);
