@@ -88,7 +88,7 @@ constexpr PlantedBug kPlanted[] = {
     {"client.journal_forgets_appends", 0, 17, "only-restarts,-all"},
     {"client.journal_forgets_mutations", 0, 1, "only-restarts,-all"},
     {"client.journal_forgets_outcomes", 0, 2, "only-restarts,-all"},
-    {"metad.serves_old_format", 0, 1, "old-format,-all"},
+    {"metad.serves_old_format", 0, 1, "old-format,kill,brief,-all"},
     // Running programs, uploads, `cluster stop` and export rules.
     {"metad.program_unprotected", 0, 1, "deployers,-all"},
     {"client.use_survives_lapse", 0, 5, "deployers,client-sleeps,format-4,-all"},
