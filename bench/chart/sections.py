@@ -31,7 +31,7 @@ COMPARE_WORKLOADS = {
     "tar_extract": "Extract a tar archive",
     "git_clone": "git clone",
     "rm_rf": "rm -rf",
-    "existing_create": "Create in an existing directory",
+    "existing_create": "Small files, existing directory",
     "existing_append_close": "Append a line and close",
     "rsync_new": "rsync into a new directory",
     "rsync_existing": "rsync over an existing tree",
