@@ -234,9 +234,10 @@ bool ChunkClient::move_to_idle_member(const ReadPtr& read) {
 }
 
 void ChunkClient::watch_read(const ReadPtr& read, Nanos wait) {
-    read->slow.start(wait, [this, weak = std::weak_ptr<Read>(read)] {
+    // A task on the loop can keep the read alive for longer than this client.
+    read->slow.start(wait, lifetime_.guard([this, weak = std::weak_ptr<Read>(read)] {
         if (auto strong = weak.lock()) on_slow(strong);
-    });
+    }));
 }
 
 // Where all reads are slow, a server that is busy with its disk is silent for longer.
