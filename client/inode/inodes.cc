@@ -27,6 +27,7 @@ Inodes::~Inodes() {
     for (const auto& [ino, inode] : inodes_) drop_waiters(*inode);
     for (const auto& [id, file] : handles_) {
         if (file->inode) drop_waiters(*file->inode);
+        file->awaiting_reopen.reset();
     }
 }
 

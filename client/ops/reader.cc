@@ -340,11 +340,14 @@ void Reader::prefetch(const InodePtr& inode, uint64_t from, uint64_t to, const R
             continue;
         }
         auto segment = held.cache.add(from, end - from, reader);
+        // The waiters hold the inode, which holds the segment. They go with an unanswered fetch.
+        const std::shared_ptr<Segment> awaited(segment.get(),
+                                               [segment](Segment*) { segment->waiting.clear(); });
         read_chunk({inode,
                     held.cache.user(),
                     chunk->second,
                     {from, end - from},
-                    [segment](Result<Buffer> data) { segment->fill(std::move(data)); },
+                    [awaited](Result<Buffer> data) { awaited->fill(std::move(data)); },
                     [segment] { return segment->wanted(); },
                     [segment] { return segment->dropped && segment->waiting.empty(); }});
         from = end;
