@@ -11,7 +11,7 @@ constexpr PlantedBug kPlanted[] = {
     {"consensus.log_end_unknown", 1, 4, "log-end,-all"},
     {"store.no_witness", 3, 8, "lying-disk,-all"},
     {"chunkd.older_disk_unnoticed", 3, 1, "older-chunkd,-all"},
-    {"ns.pages_unchecked", 4, 8, "rot-metad,pause-leader,-all"},
+    {"ns.pages_unchecked", 4, 35, "rot-metad,pause-leader,-all"},
     {"ns.short_wal_believed", 4, 1, "db-wal,-all"},
     {"chunkd.believe_clients", 5, 1, "forged-read,-all"},
     {"client.append_as_opened", 6, 17, "kill,-all"},

@@ -272,6 +272,9 @@ void Trouble::rot_metad() {
     Process& process = metad();
     if (process.loop == nullptr || !may_damage(process)) return;
     excuse(process);
+    // In a short run, nearly all rows are still in the WAL, whose pages hide the damaged ones.
+    if (process.up && !process.power_lost && random_.chance(1, 2))
+        ignore(process.metad->state().checkpoint_now().status(), "it may fail");
     crash(process, random_.chance(1, 2));
     const uint64_t size = process.disk->size_of(kDatabase);
     for (int i = 0; i < 60 && size > 0; ++i) {
